@@ -15,15 +15,50 @@ func (r *splitMix64) next() uint64 {
 
 // electionTimer counts the ticks since the node last received a message from the leader or granted a vote. A voter
 // campaigns when the count reaches limit, and a sole voter campaigns on the next tick.
+//
+// A vote has to be synced, so an election must allow for slow disks. The timer stands still while the node's own disk
+// syncs. Once a term has begun without a leader, the timeout grows by the time of two such syncs. It also doubles with
+// each further term without a leader, because the disks of other voters may be slower.
 type electionTimer struct {
 	random splitMix64
 	ticks  int
 	limit  int
+	// leaderlessTerms is the number of terms that have begun since the node last knew a leader.
+	leaderlessTerms int
+	// voting is set if limit has been extended, because the node waits for the result of an election.
+	voting bool
 }
 
-func (n *RaftMember) resetElection() {
+const (
+	// maxElectionDoublings limits how often the election timeout doubles.
+	maxElectionDoublings = 5
+	// maxSyncTimeouts limits the time that an election allows for one sync, in election timeouts. A disk that has hung
+	// for an hour must not delay the next election by hours.
+	maxSyncTimeouts = 10
+)
+
+// observeElection restarts the election timer if s shows a new term or role, or the end of an election.
+func (n *RaftMember) observeElection(s *raft.BasicStatus) {
+	e := &n.election
+	newTerm := s.GetTerm() != n.term && e.limit != 0
+	switch {
+	case s.Lead != raft.None:
+		e.leaderlessTerms = 0
+	case newTerm:
+		e.leaderlessTerms++
+	}
+	if newTerm || s.RaftState != n.role || e.limit == 0 || e.voting && s.Lead != raft.None {
+		n.resetElection(newTerm && s.Lead == raft.None)
+	}
+}
+
+func (n *RaftMember) resetElection(voting bool) {
 	e, minTicks := &n.election, n.cfg.ElectionTicks
-	e.ticks, e.limit = 0, minTicks+int(e.random.next()%uint64(minTicks))
+	if voting {
+		minTicks = minTicks<<min(e.leaderlessTerms-1, maxElectionDoublings) +
+			2*min(n.unsaved.syncTicks(), maxSyncTimeouts*minTicks)
+	}
+	e.ticks, e.limit, e.voting = 0, minTicks+int(e.random.next()%uint64(minTicks)), voting
 }
 
 // pendingSnapshot is a snapshot in flight to a follower, which receives no entries in the meantime.
@@ -34,6 +69,7 @@ type pendingSnapshot struct {
 
 // Tick advances the node's logical clock by one tick.
 func (n *RaftMember) Tick() {
+	n.unsaved.tick()
 	n.activeBeforeTick = n.activeBeforeTick[:0]
 	if n.isLeader() {
 		n.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
@@ -55,13 +91,16 @@ func (n *RaftMember) Tick() {
 }
 
 func (n *RaftMember) tickElection() {
+	if n.unsaved.saving.syncs {
+		return
+	}
 	e := &n.election
 	e.ticks++
 	mayCampaign := n.conf.IsVoter(n.cfg.ID) && n.lost.condition == LogIntact
 	if !mayCampaign || e.ticks < e.limit && !n.conf.IsSoleVoter(n.cfg.ID) {
 		return
 	}
-	n.resetElection()
+	n.resetElection(false)
 	_ = n.node.Campaign() // Campaign does nothing while a configuration change is waiting to be applied.
 }
 

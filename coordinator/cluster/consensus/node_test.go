@@ -33,7 +33,7 @@ func (w *world) runUntil(what string, ok func() bool) {
 		}
 		w.deliver()
 		if n := w.randomNode(); n.raft != nil && !n.paused && i%4 == 0 {
-			n.raft.Tick()
+			n.tick()
 			n.processReady()
 		}
 	}
@@ -252,23 +252,16 @@ func TestLearnerReadAfterRestart(t *testing.T) {
 	responses := 0
 	for i := 0; i < 100 && responses == 0; i++ {
 		if !n.raft.HasReady() {
-			n.raft.Tick()
+			n.tick()
 			continue
 		}
-		rd := n.raft.Ready()
-		for _, msg := range slices.Concat(rd.BeforeSave, rd.AfterSave) {
+		for _, msg := range saveReady(t, n.raft, n.log).Messages {
 			m := &pb.Message{}
 			if proto.Unmarshal(msg.Data, m) == nil && m.GetType() == pb.MsgReadIndexResp {
 				if responses++; m.GetIndex() < w.highest {
 					t.Fatalf("read index is %d, but %d was acknowledged", m.GetIndex(), w.highest)
 				}
 			}
-		}
-		if rd.NeedsSave && !n.save(&rd.Save) {
-			t.Fatal("save failed")
-		}
-		if _, err := n.raft.Advance(); err != nil {
-			t.Fatal(err)
 		}
 		if err := n.raft.Step(request); err != nil {
 			t.Fatal(err)
@@ -277,6 +270,20 @@ func TestLearnerReadAfterRestart(t *testing.T) {
 	if responses == 0 {
 		t.Fatal("no response to the read")
 	}
+}
+
+// saveReady returns the next Ready, whose updates it has saved.
+func saveReady(t *testing.T, r *RaftMember, log *wal.Log) Ready {
+	t.Helper()
+	rd, err := r.Ready()
+	if err == nil && rd.Save != nil {
+		err = log.Save(rd.Save...)
+		r.Saved()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rd
 }
 
 type growingMachine struct{ size int }
@@ -306,13 +313,7 @@ func TestOversizedSnapshot(t *testing.T) {
 	r.Tick()
 	for range MaxSnapshot/(MaxProposal/2) + 4 {
 		for r.HasReady() {
-			rd := r.Ready()
-			if err := log.Save(rd.Save); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := r.Advance(); err != nil {
-				t.Fatal(err)
-			}
+			saveReady(t, r, log)
 		}
 		if _, err := r.Propose(make([]byte, MaxProposal/2)); err != nil {
 			t.Fatal(err)
@@ -432,12 +433,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 	const size, limit = 500 << 10, 6 << 20
 	for range 60 {
 		for r.HasReady() {
-			if err := log.Save(r.Ready().Save); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := r.Advance(); err != nil {
-				t.Fatal(err)
-			}
+			saveReady(t, r, log)
 		}
 		s, onDisk := r.Status(), 0
 		names, _ := disk.List()

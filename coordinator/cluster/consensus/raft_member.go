@@ -25,10 +25,10 @@ const (
 	MaxWaiting = 4096
 
 	maxAppend        = 256 << 10 // bytes of entries per message; a larger entry is sent alone
-	maxInflight      = 64        // unacknowledged append messages per follower
+	maxInflight      = 1024      // unacknowledged append messages per follower
 	maxInflightBytes = 4 << 20   // total size of those messages
 	maxUncommitted   = 4 << 20   // bytes of uncommitted entries in the leader's log
-	maxCommitted     = 4 << 20   // bytes of entries applied per call to Advance
+	maxCommitted     = 4 << 20   // bytes of entries applied per call to Ready
 )
 
 var (
@@ -110,9 +110,10 @@ func setDefault[T int | uint64](v *T, def T) {
 
 // RaftMember is one voter or learner of a Raft group. It is not safe for concurrent use.
 type RaftMember struct {
-	cfg   Config
-	node  *raft.RawNode
-	store *storage
+	cfg     Config
+	node    *raft.RawNode
+	store   *storage
+	unsaved saveQueue
 
 	// The last applied entry, and the configuration as of that entry.
 	applied, appliedTerm uint64
@@ -122,10 +123,8 @@ type RaftMember struct {
 	// The indexes of the last snapshot and the last attempt to take one, and the bytes applied since that attempt.
 	snapshotIndex, snapshotAttemptIndex, bytesSinceAttempt uint64
 	// keptBytes is the size of the applied entries in the log up to the last snapshot attempt.
-	keptBytes       uint64
-	oversize        int
-	unsavedSnapshot *wal.Snapshot
-	unsavedFirst    uint64
+	keptBytes uint64
+	oversize  int
 
 	// The last observed term, leader and role.
 	term, lead uint64
@@ -144,8 +143,6 @@ type RaftMember struct {
 	reads            readQueue
 	outcomes         []Outcome
 	changed          bool
-
-	ready *raft.Ready // the Ready that awaits Advance
 }
 
 // New returns a RaftMember that resumes from cfg.State.
@@ -179,7 +176,7 @@ func New(cfg Config) (*RaftMember, error) {
 		MaxSizePerMsg: maxAppend, MaxCommittedSizePerReady: maxCommitted, MaxUncommittedEntriesSize: maxUncommitted,
 		MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes,
 		CheckQuorum: true, PreVote: true, StepDownOnRemoval: true, DisableProposalForwarding: true,
-		Logger: logger{cfg.Info},
+		AsyncStorageWrites: true, Logger: logger{cfg.Info},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("consensus: %w", err)
@@ -194,9 +191,7 @@ func New(cfg Config) (*RaftMember, error) {
 // pending snapshots. A new term or role also restarts the election timer.
 func (n *RaftMember) observe() {
 	s := n.node.BasicStatus()
-	if s.GetTerm() != n.term || s.RaftState != n.role || n.election.limit == 0 {
-		n.resetElection()
-	}
+	n.observeElection(&s)
 	if s.GetTerm() != n.term || s.RaftState != n.role || s.Lead != n.lead {
 		n.changed = true
 		n.term, n.role, n.lead = s.GetTerm(), s.RaftState, s.Lead
@@ -226,9 +221,11 @@ type Status struct {
 	LogBytes              uint64 // size of the applied entries that are still in the log
 	// Oversize counts the snapshots that were skipped because they exceeded MaxSnapshot.
 	Oversize int
-	Log      LogCondition
-	Conf     Conf
-	Peers    []Peer // the other nodes, sorted by ID; set only on the leader
+	// SyncTicks is the number of whole ticks that the last or the current sync of the log has taken.
+	SyncTicks int
+	Log       LogCondition
+	Conf      Conf
+	Peers     []Peer // the other nodes, sorted by ID; set only on the leader
 }
 
 // Peer is another node of the group, as the leader sees it.
@@ -247,7 +244,7 @@ func (n *RaftMember) Status() Status {
 	return Status{
 		ID: n.cfg.ID, Term: n.term, Leader: n.lead, IsLeader: n.isLeader(), Settled: n.settled(),
 		Applied: n.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm,
-		Snapshot: n.snapshotIndex, Log: n.lost.condition,
+		Snapshot: n.snapshotIndex, Log: n.lost.condition, SyncTicks: n.unsaved.syncTicks(),
 		LogBytes: n.keptBytes + n.bytesSinceAttempt, Oversize: n.oversize, Conf: n.conf, Peers: n.peers(),
 	}
 }

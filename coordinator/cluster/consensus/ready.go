@@ -3,6 +3,7 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -17,60 +18,88 @@ type Message struct {
 	Data []byte
 }
 
-// Ready is a batch of work for the caller, who must send BeforeSave, write Save if NeedsSave is set, send AfterSave,
-// and then call Advance.
+// Ready is a batch of work for the caller.
 type Ready struct {
-	BeforeSave []Message
-	NeedsSave  bool
-	Save       wal.Update
-	AfterSave  []Message
-}
-
-// Result reports what happened during Advance.
-type Result struct {
+	Messages []Message // to be sent at once
+	// Save, unless it is empty, must be written to the log, after which the caller calls Saved. The node may be used in
+	// the meantime, and returns no further updates until then.
+	Save     []wal.Update
 	Outcomes []Outcome
 	// Changed is set if the term, leader, role or configuration has changed.
 	Changed bool
 }
 
-// HasReady reports whether there is work for Ready to return.
+// HasReady reports whether there is work for Ready to do.
 func (n *RaftMember) HasReady() bool {
-	return n.unsavedSnapshot != nil || len(n.outcomes) > 0 || n.changed || n.node.HasReady()
+	return n.unsaved.canBegin() || len(n.unsaved.released) > 0 || len(n.outcomes) > 0 || n.changed ||
+		n.node.HasReady()
 }
 
-// Ready returns the pending work. It must be followed by a call to Advance.
-func (n *RaftMember) Ready() Ready {
-	if n.ready != nil {
-		panic("consensus: Ready called twice without Advance")
-	}
+// Ready applies the committed entries, takes a snapshot if one is due, and returns the work for the caller. After an
+// error the node must not be used.
+func (n *RaftMember) Ready() (Ready, error) {
 	rd := n.node.Ready()
-	n.ready = &rd
-	var out Ready
-	var current map[uint64]bool // computed for the first heartbeat
-	for _, m := range rd.Messages {
-		if m.GetType() == pb.MsgHeartbeat {
-			if current == nil {
-				current = n.currentLearners()
+	if err := n.stage(&rd); err != nil {
+		return Ready{}, err
+	}
+	for _, e := range rd.CommittedEntries {
+		if err := n.apply(e); err != nil {
+			return Ready{}, err
+		}
+	}
+	for _, s := range rd.ReadStates {
+		n.handleReadState(s.RequestCtx, s.Index)
+	}
+	messages := n.deliver(n.holdMessages(rd.Messages))
+	n.observe()
+	if err := n.compact(); err != nil {
+		return Ready{}, err
+	}
+	n.resolveReads()
+	out := Ready{messages, n.unsaved.begin(), n.outcomes, n.changed}
+	n.outcomes, n.changed = nil, false
+	return out, nil
+}
+
+// holdMessages queues those of raft's messages that must wait for the disk. It returns the others, and those whose wait
+// is over.
+func (n *RaftMember) holdMessages(messages []*pb.Message) (due []*pb.Message) {
+	for _, m := range messages {
+		parts := []*pb.Message{m}
+		if raft.IsLocalMsgTarget(m.GetTo()) {
+			parts = m.GetResponses() // Ready has already done the work that the message asks for.
+		}
+		for _, part := range parts {
+			if requiresDurability(part.GetType()) {
+				n.unsaved.hold(part)
+			} else {
+				due = append(due, part)
 			}
-			if current[m.GetTo()] {
-				continue
-			}
+		}
+	}
+	due, n.unsaved.released = append(due, n.unsaved.released...), nil
+	return due
+}
+
+// deliver passes the messages for this node to raft, and encodes the others.
+func (n *RaftMember) deliver(messages []*pb.Message) (out []Message) {
+	currentLearners := sync.OnceValue(n.currentLearners)
+	for _, m := range messages {
+		switch {
+		case m.GetTo() == n.cfg.ID:
+			_ = n.node.Step(m) // This fails only if the node has left the group.
+			continue
+		case m.GetType() == pb.MsgHeartbeat && currentLearners()[m.GetTo()]:
+			continue
+		case m.GetType() == pb.MsgSnap:
+			n.trackSnapshot(m.GetTo())
 		}
 		data, err := proto.Marshal(m)
 		if err != nil {
 			panic(fmt.Sprintf("consensus: cannot marshal %s: %v", m.GetType(), err))
 		}
-		if m.GetType() == pb.MsgSnap {
-			n.trackSnapshot(m.GetTo())
-		}
-		if requiresDurability(m.GetType()) {
-			out.AfterSave = append(out.AfterSave, Message{m.GetTo(), data})
-		} else {
-			out.BeforeSave = append(out.BeforeSave, Message{m.GetTo(), data})
-		}
+		out = append(out, Message{m.GetTo(), data})
 	}
-	out.Save = n.buildUpdate(&rd)
-	out.NeedsSave = out.Save.Snapshot != nil || len(out.Save.Entries) > 0 || out.Save.HardState != wal.HardState{}
 	return out
 }
 
@@ -89,6 +118,9 @@ func (n *RaftMember) currentLearners() map[uint64]bool {
 // requiresDurability reports whether a message may be sent only after the node's state has been saved. This includes
 // vote requests, although raft does not require it. Otherwise a crash could erase the new term, and the node could
 // request votes for the same term again with a different log.
+//
+// It does not include MsgStorageAppendResp, which only tells raft to read the entries from n.store. An entry counts
+// toward a quorum through MsgAppResp alone, which a leader also sends to itself.
 func requiresDurability(t pb.MessageType) bool {
 	switch t {
 	case pb.MsgAppResp, pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgPreVote:
@@ -97,19 +129,18 @@ func requiresDurability(t pb.MessageType) bool {
 	return false
 }
 
-// buildUpdate returns what must be saved: raft's output, and any snapshot that was taken locally.
-func (n *RaftMember) buildUpdate(rd *raft.Ready) wal.Update {
+// queueUpdate queues what raft wants to have saved, if anything.
+func (n *RaftMember) queueUpdate(rd *raft.Ready) {
 	u := wal.Update{Entries: fromRaft(rd.Entries), Sync: rd.MustSync}
 	if h := rd.HardState; !raft.IsEmptyHardState(h) {
 		u.HardState = wal.HardState{Term: h.GetTerm(), Vote: h.GetVote(), Commit: h.GetCommit()}
 	}
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		u.Snapshot, u.Reset, u.Sync = fromSnapshot(s), true, true
-	} else if n.unsavedSnapshot != nil {
-		u.Snapshot, u.First, u.Sync = n.unsavedSnapshot, n.unsavedFirst, true
 	}
-	n.unsavedSnapshot = nil
-	return u
+	if u.Sync || u.HardState != (wal.HardState{}) {
+		n.unsaved.add(u)
+	}
 }
 
 func fromSnapshot(s *pb.Snapshot) *wal.Snapshot {
@@ -121,35 +152,9 @@ func fromSnapshot(s *pb.Snapshot) *wal.Snapshot {
 	return &wal.Snapshot{Index: meta.GetIndex(), Term: meta.GetTerm(), Conf: conf, Data: s.GetData()}
 }
 
-// Advance must be called once the last Ready has been handled. It applies committed entries and takes a snapshot if one
-// is due. After an error the node must not be used.
-func (n *RaftMember) Advance() (Result, error) {
-	rd := n.ready
-	n.ready = nil
-	if err := n.applySaved(rd); err != nil {
-		return Result{}, err
-	}
-	for _, e := range rd.CommittedEntries {
-		if err := n.apply(e); err != nil {
-			return Result{}, err
-		}
-	}
-	for _, s := range rd.ReadStates {
-		n.handleReadState(s.RequestCtx, s.Index)
-	}
-	n.node.Advance(*rd)
-	n.observe()
-	if err := n.compact(); err != nil {
-		return Result{}, err
-	}
-	n.resolveReads()
-	result := Result{n.outcomes, n.changed}
-	n.outcomes, n.changed = nil, false
-	return result, nil
-}
-
-// applySaved updates the in-memory state to match what the caller has just saved.
-func (n *RaftMember) applySaved(rd *raft.Ready) error {
+// stage queues raft's changes to the log for the disk, and makes them in memory at once.
+func (n *RaftMember) stage(rd *raft.Ready) error {
+	n.queueUpdate(rd)
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		meta := s.GetMetadata()
 		if err := n.cfg.Machine.Restore(s.GetData()); err != nil {
@@ -214,8 +219,7 @@ func (n *RaftMember) freshSnapshot() (*pb.Snapshot, error) {
 		nil
 }
 
-// compact snapshots the state machine and trims the log, if a snapshot is due. The snapshot is saved with the next
-// Ready.
+// compact snapshots the state machine and trims the log, if a snapshot is due.
 func (n *RaftMember) compact() error {
 	if n.applied-n.snapshotAttemptIndex < n.cfg.SnapshotEvery &&
 		(n.bytesSinceAttempt < n.cfg.SnapshotBytes || n.applied == n.snapshotAttemptIndex) {
@@ -227,16 +231,17 @@ func (n *RaftMember) compact() error {
 		n.oversize++
 		return nil // The state is too large for a snapshot, so the log keeps growing until the next attempt.
 	}
-	n.unsavedSnapshot, n.snapshotIndex = fromSnapshot(s), n.applied
-	n.unsavedFirst = 0
+	u := wal.Update{Snapshot: fromSnapshot(s), Sync: true}
+	n.snapshotIndex = n.applied
 	var keep uint64
 	keep, n.keptBytes = n.store.suffix(n.applied, n.cfg.KeepEntries, n.cfg.KeepBytes)
 	// The entry at index keep is retained only for its term.
 	if first, _ := n.store.FirstIndex(); keep >= first {
-		n.unsavedFirst = keep
+		u.First = keep
 		if err := n.store.Compact(keep); err != nil && !errors.Is(err, raft.ErrCompacted) {
 			return fmt.Errorf("consensus: %w", err)
 		}
 	}
+	n.unsaved.add(u)
 	return nil
 }

@@ -27,7 +27,7 @@ func (n *RaftMember) finish(ticket uint64, err error) {
 }
 
 // Propose appends an entry to the log, and must be called on the leader. It returns a ticket that identifies the
-// request. A later Advance delivers an Outcome with that ticket, though possibly not until the group has a leader.
+// request. A later Ready delivers an Outcome with that ticket, though possibly not until the group has a leader.
 func (n *RaftMember) Propose(data []byte) (ticket uint64, err error) {
 	switch {
 	case !n.isLeader():
@@ -36,7 +36,7 @@ func (n *RaftMember) Propose(data []byte) (ticket uint64, err error) {
 		return 0, fmt.Errorf("%w: proposal of %d bytes", ErrTooLarge, len(data))
 	case len(data) == 0:
 		return 0, fmt.Errorf("consensus: empty proposal")
-	case len(n.proposals) >= MaxWaiting:
+	case len(n.proposals) >= MaxWaiting, n.unsaved.full():
 		return 0, ErrOverloaded
 	}
 	if err := n.node.Propose(data); err != nil {

@@ -22,9 +22,9 @@ func faultsOf(seed uint64) faults {
 	case 1:
 		return faults{drop: 0.05, duplicate: 0.1, change: 0.02}
 	case 2:
-		return faults{crash: 0.004, partition: 0.005, pause: 0.003, change: 0.02}
+		return faults{crash: 0.004, partition: 0.005, pause: 0.003, change: 0.02, slowDisk: 0.02}
 	}
-	return faults{drop: 0.1, duplicate: 0.1, crash: 0.003, partition: 0.01, pause: 0.005, change: 0.03}
+	return faults{drop: 0.1, duplicate: 0.1, crash: 0.003, partition: 0.01, pause: 0.005, change: 0.03, slowDisk: 0.01}
 }
 
 // step simulates one random event.
@@ -44,7 +44,7 @@ func (w *world) step() {
 	}
 	switch k := w.rnd.IntN(10); {
 	case k < 4:
-		n.raft.Tick()
+		n.tick()
 	case k < 6:
 		n.propose()
 	case k < 7:
@@ -83,6 +83,9 @@ func (w *world) injectFaults() {
 	}
 	if n := w.randomNode(); w.chance(w.f.pause) {
 		n.paused = true
+	}
+	if w.chance(w.f.slowDisk) {
+		w.randomNode().syncTicks = []int{0, 0, 1, 3, 40}[w.rnd.IntN(5)]
 	}
 	if w.chance(w.f.partition) {
 		clear(w.blockedLinks)
@@ -157,6 +160,7 @@ func (w *world) settle() {
 	w.f = faults{}
 	clear(w.blockedLinks)
 	for _, id := range w.ids {
+		w.nodes[id].syncTicks = 0
 		if n := w.nodes[id]; n.raft == nil {
 			n.start(false)
 		} else {
@@ -169,7 +173,7 @@ func (w *world) settle() {
 		w.deliver()
 		if i%2 == 0 {
 			n := w.randomNode()
-			n.raft.Tick()
+			n.tick()
 			n.processReady()
 		}
 		if i%200 != 0 {

@@ -30,7 +30,7 @@ func (n *RaftMember) Step(msg []byte) error {
 		return err
 	}
 	n.detectLostEntries(m)
-	if n.lost.forbids(m) {
+	if n.lost.forbids(m) || n.unsaved.forbids(m) {
 		return nil
 	}
 	if m.GetType() == pb.MsgReadIndex && !n.settled() {

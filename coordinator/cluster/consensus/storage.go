@@ -13,7 +13,7 @@ import (
 
 type progress = tracker.Progress
 
-// storage is raft's in-memory view of the saved log. It takes a fresh snapshot whenever raft needs one for a follower.
+// storage is raft's in-memory copy of the log. It takes a fresh snapshot whenever raft needs one for a follower.
 // The saved snapshot may predate the follower's addition to the group, and a follower rejects a snapshot whose
 // configuration does not include it.
 type storage struct {

@@ -37,7 +37,7 @@ type world struct {
 }
 
 // faults holds the probability of each fault, per message or per step.
-type faults struct{ drop, duplicate, crash, partition, pause, change float64 }
+type faults struct{ drop, duplicate, crash, partition, pause, change, slowDisk float64 }
 
 type stats struct {
 	Crashes, Torn, Restored, Changes, Joint, Acked, Dropped, Unknown, Reads, Terms, MaxVoters int
@@ -57,6 +57,10 @@ type node struct {
 	m       *machine
 	paused  bool
 	pending map[uint64]pending // by ticket
+
+	saving      []wal.Update
+	savingTicks int // the age of saving
+	syncTicks   int // how long the disk takes to sync
 }
 
 // pending is a request in progress. data is "read", "change" or a proposal's data. For a read, index is the index that
@@ -163,7 +167,7 @@ func (n *node) start(bootstrap bool) {
 	if err != nil {
 		w.fail("node %d: %v", n.id, err)
 	}
-	n.log, n.pending, n.paused = log, map[uint64]pending{}, false
+	n.log, n.pending, n.paused, n.saving = log, map[uint64]pending{}, false, nil
 }
 
 // crash discards the node's memory and its unsynced writes.
@@ -176,32 +180,43 @@ func (n *node) crash() {
 // processReady handles all pending Ready batches, and may crash the node between any two steps.
 func (n *node) processReady() {
 	w := n.w
-	for n.raft != nil && n.raft.HasReady() {
-		rd := n.raft.Ready()
-		w.send(n.id, rd.BeforeSave)
-		if w.chance(w.f.crash) {
-			n.crash()
-			return
-		}
-		if rd.NeedsSave && !n.save(&rd.Save) {
-			return
-		}
-		if w.chance(w.f.crash) {
-			n.crash()
-			return
-		}
-		w.send(n.id, rd.AfterSave)
-		result, err := n.raft.Advance()
+	for n.finishSave(); n.raft != nil && n.raft.HasReady(); n.finishSave() {
+		rd, err := n.raft.Ready()
 		if err != nil {
 			w.fail("node %d: %v", n.id, err)
 		}
-		n.checkOutcomes(result.Outcomes)
+		w.send(n.id, rd.Messages)
+		n.checkOutcomes(rd.Outcomes)
 		n.checkLeadership()
+		if rd.Save != nil {
+			n.saving, n.savingTicks = rd.Save, 0
+		}
+		if w.chance(w.f.crash) {
+			n.crash()
+		}
 	}
 }
 
-// save writes an update, and may crash partway through, leaving a torn record on disk.
-func (n *node) save(u *wal.Update) bool {
+func (n *node) tick() {
+	n.savingTicks++
+	n.raft.Tick()
+}
+
+// finishSave completes the save in progress, unless the disk is still busy with it.
+func (n *node) finishSave() {
+	syncs := slices.ContainsFunc(n.saving, func(u wal.Update) bool { return u.Sync })
+	if n.raft == nil || n.saving == nil || syncs && n.savingTicks < n.syncTicks || !n.save(n.saving) {
+		return
+	}
+	n.saving = nil
+	n.raft.Saved()
+	if n.w.chance(n.w.f.crash) {
+		n.crash()
+	}
+}
+
+// save writes updates, and may crash partway through, leaving a torn record on disk.
+func (n *node) save(updates []wal.Update) bool {
 	w := n.w
 	crash, steps := w.chance(4*w.f.crash), w.rnd.IntN(4)
 	n.fs.Fail = func(string, string) error {
@@ -210,7 +225,7 @@ func (n *node) save(u *wal.Update) bool {
 		}
 		return nil
 	}
-	err := n.log.Save(*u)
+	err := n.log.Save(updates...)
 	if err != nil && !errors.Is(err, errCrash) {
 		w.fail("node %d: %v", n.id, err)
 	}

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,7 @@ type Runner struct {
 	err      error // why the runner stopped; valid once done is closed
 	status   atomic.Pointer[consensus.Status]
 	waiters  map[uint64]chan<- error
+	saved    chan error // receives the result of the save in progress; nil if there is none
 
 	stopping atomic.Bool
 	lost     atomic.Int64
@@ -251,6 +253,7 @@ func (r *Runner) Err() error {
 // has voted for or acknowledged is already in the log.
 func (r *Runner) run() {
 	defer close(r.done)
+	defer r.finishSaving()
 	defer func() {
 		if p := recover(); p != nil {
 			r.err = fmt.Errorf("runner: panic: %v\n%s", p, debug.Stack())
@@ -276,6 +279,12 @@ func (r *Runner) run() {
 				r.node.Tick()
 			}
 			r.publish()
+		case r.err = <-r.saved:
+			r.saved = nil
+			if r.err != nil {
+				return
+			}
+			r.node.Saved()
 		case e := <-r.inbox:
 			r.handle(e)
 			for range min(len(r.inbox), batchSize) {
@@ -315,26 +324,26 @@ func (r *Runner) handle(e event) {
 	}
 }
 
-// processReady saves, sends and applies everything that is ready.
+// processReady sends and applies everything that is ready, and begins to save it.
 func (r *Runner) processReady() error {
 	for r.node.HasReady() {
-		rd := r.node.Ready()
-		r.send(rd.BeforeSave)
-		if rd.NeedsSave {
-			if err := r.cfg.Log.Save(rd.Save); err != nil {
-				return err
-			}
-		}
-		r.send(rd.AfterSave)
-		result, err := r.node.Advance()
+		rd, err := r.node.Ready()
 		if err != nil {
 			return err
 		}
+		for _, m := range rd.Messages {
+			r.cfg.Send(m.To, m.Data)
+		}
+		if len(rd.Save) > 0 {
+			saved := make(chan error, 1)
+			r.saved = saved
+			go func() { saved <- r.cfg.Log.Save(rd.Save...) }()
+		}
 		r.publish()
-		if result.Changed && r.cfg.Observe != nil {
+		if rd.Changed && r.cfg.Observe != nil {
 			r.cfg.Observe(r.Status())
 		}
-		for _, o := range result.Outcomes {
+		for _, o := range rd.Outcomes {
 			r.waiters[o.Ticket] <- o.Err
 			delete(r.waiters, o.Ticket)
 		}
@@ -342,9 +351,17 @@ func (r *Runner) processReady() error {
 	return nil
 }
 
-func (r *Runner) send(msgs []consensus.Message) {
-	for _, m := range msgs {
-		r.cfg.Send(m.To, m.Data)
+// finishSaving waits for the save in progress. Unless the runner has failed, it also saves the rest, so that the log
+// has every entry that was applied.
+func (r *Runner) finishSaving() {
+	if r.saved != nil {
+		r.err = cmp.Or(r.err, <-r.saved)
+	}
+	if r.err != nil {
+		return
+	}
+	if rest := r.node.Close(); len(rest) > 0 {
+		r.err = r.cfg.Log.Save(rest...)
 	}
 }
 

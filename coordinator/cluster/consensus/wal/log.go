@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -59,22 +60,34 @@ func (l *Log) Load() (State, error) {
 	return State{l.state.HardState, l.state.Snapshot, slices.Clone(l.state.Entries)}, nil
 }
 
-// Save adds an update to the log. The log retains the data of the snapshot and the entries, because it writes them
-// again with the next snapshot, so the caller must not modify them. An invalid update is rejected and has no effect.
-func (l *Log) Save(u Update) error {
+// Save adds updates to the log, and syncs it at most once. The log retains the data of the snapshots and the entries,
+// because it writes them again with the next snapshot, so the caller must not modify them. An invalid update is
+// rejected, and neither it nor the later ones have any effect.
+func (l *Log) Save(updates ...Update) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.err != nil {
+	var invalid error
+	var rewrite, sync bool
+	for i := 0; i < len(updates) && l.err == nil; i++ {
+		u := &updates[i]
+		if invalid = l.state.check(u); invalid != nil {
+			break
+		}
+		l.state.apply(u)
+		rewrite, sync = rewrite || u.Snapshot != nil, sync || u.Sync
+		if err := l.buffer(kindUpdate, &State{HardState: u.HardState, Entries: u.Entries}); err != nil {
+			return l.failOn(err)
+		}
+	}
+	switch {
+	case l.err != nil:
 		return l.err
+	case rewrite:
+		return cmp.Or(l.failOn(l.rewrite()), invalid)
+	case sync || len(l.buf) >= flushThreshold:
+		return cmp.Or(l.failOn(l.flush()), invalid)
 	}
-	if err := l.state.check(&u); err != nil {
-		return err
-	}
-	l.state.apply(&u)
-	if u.Snapshot != nil {
-		return l.failOn(l.rewrite())
-	}
-	return l.failOn(l.append(kindUpdate, &State{HardState: u.HardState, Entries: u.Entries}, u.Sync))
+	return invalid
 }
 
 // Clear durably empties the log. It appends a record instead of starting a new file, so that it works on a full disk.
@@ -85,7 +98,7 @@ func (l *Log) Clear() error {
 		return l.err
 	}
 	l.state = State{}
-	return l.failOn(l.append(kindState, &l.state, true))
+	return l.failOn(l.append(kindState, &l.state))
 }
 
 // Close makes the buffered updates durable and closes the log. It ends the file with an empty update, whose frame
@@ -98,7 +111,7 @@ func (l *Log) Close() error {
 		err = l.failOn(l.flush())
 	}
 	if err == nil {
-		err = l.failOn(l.append(kindUpdate, &State{}, true))
+		err = l.failOn(l.append(kindUpdate, &State{}))
 	}
 	if err == nil {
 		l.err = ErrClosed
@@ -114,9 +127,9 @@ func (l *Log) failOn(err error) error {
 	return l.err
 }
 
-// append buffers a record, and flushes the buffer if sync is set or the buffer has reached flushThreshold.
-func (l *Log) append(kind byte, s *State, sync bool) error {
-	if err := l.buffer(kind, s); err != nil || !sync && len(l.buf) < flushThreshold {
+// append durably appends a record.
+func (l *Log) append(kind byte, s *State) error {
+	if err := l.buffer(kind, s); err != nil {
 		return err
 	}
 	return l.flush()
