@@ -139,8 +139,8 @@ type Status struct {
 	// Restarting is set during a graceful restart: the member is stopping or has stopped, and will soon return with the
 	// same disk. The cluster does not replace it in the meantime.
 	Restarting bool
-	// BadDisk is set from when the member begins to give up its shards because its disk is full or failing, until it
-	// is up again.
+	// BadDisk is set from when the member begins to give up its shards because its disk is full, failing or hung, until
+	// it is up again.
 	BadDisk bool
 	// Stop is the part that the member's incarnation has played in a stop of the whole cluster.
 	Stop  StopPhase

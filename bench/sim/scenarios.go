@@ -100,7 +100,7 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = withModules(slices.Concat(denseScenarios, hotScenarios, gatherScenarios),
+var Scenarios = withModules(slices.Concat(denseScenarios, hotScenarios, gatherScenarios, slowScenarios),
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
 	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")
 

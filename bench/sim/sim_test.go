@@ -63,6 +63,8 @@ var everyday = []string{
 	"disks", "bad-disk", "full-disks", "unsynced-crashes", "unsynced-blackouts", "partial-power-loss",
 	"power-loss-after-failovers", "power-loss-during-checkpoints", "restarts-during-checkpoints",
 	"checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory",
+	// Slow disks and nodes
+	"slow-syncs", "hung-disk", "hung-disks",
 	// Backups
 	"backups-crashes", "backups-late-holds", "backups-splits-on-disk", "backups-blackouts", "standby-crashes",
 }

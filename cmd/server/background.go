@@ -70,5 +70,6 @@ func (n *Node) startWatchdog() {
 		replicationLoops = m.loop.Loops
 	}
 	clientLoops := func() []eventloop.PostFunc { return eventloop.Loops(n.driver) }
-	n.Watchdog.Start(clientLoops, replicationLoops)
+	n.Watchdog.Start(clientLoops, replicationLoops, n.shutdown.SharesDiskDelay)
+	n.shutdown.WatchDisk()
 }

@@ -201,6 +201,7 @@ func (n *Node) Stop() {
 	// 1. Stop the background work, because it uses the components that are stopped below.
 	if n.Watchdog != nil {
 		n.Watchdog.Stop()
+		n.releaseClientsIfBlocked()
 	}
 	if n.credentials != nil {
 		n.credentials.Stop()

@@ -58,6 +58,17 @@ func (n *Node) Err() error {
 	return nil
 }
 
+// releaseClientsIfBlocked disconnects the clients of a node that may take indefinitely to stop, so that they can try
+// another node. The node must have been replaced, because other nodes take a closed connection to mean that its
+// requests can no longer take effect.
+func (n *Node) releaseClientsIfBlocked() {
+	replaced := n.driver != nil && (n.shutdown.Superseded() || n.shutdown.NeededDiskSpace() > 0)
+	if replaced && (n.storage.Hung() || n.Watchdog.Stall().TimedOut) {
+		n.driver.Sever()
+		n.listeners.Close()
+	}
+}
+
 // clientControl implements lifecycle.Clients.
 type clientControl struct{ n *Node }
 

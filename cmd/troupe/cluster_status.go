@@ -170,7 +170,7 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 			state += ", " + v.style.Bad("stalled")
 		}
 		if n.BadDisk {
-			state += ", " + v.style.Bad("disk full or failing")
+			state += ", " + v.style.Bad("disk full, failing or hung")
 		} else if n.Restarting {
 			state += ", restart expected"
 		}

@@ -217,8 +217,8 @@ func restartReason(cfg *server.Config) string {
 		return "All data nodes have stopped. This witness is waiting for new ones."
 	}
 	if cfg.Cluster.NeededDiskSpace > 0 {
-		return "This node's disk is full or failing, so other nodes have taken over its shards. It rejoins once the " +
-			"disk works again. No data was lost."
+		return "This node's disk is full, failing or hung, so other nodes have taken over its shards. It rejoins " +
+			"once the disk works again. No data was lost."
 	}
 	return "This node was unresponsive, so its shards failed over to other nodes. It is rejoining. No data " +
 		"was lost."

@@ -172,15 +172,15 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	if err := c.joiner.joinOrBootstrap(ctx, discoveryCtx); err != nil {
 		return err
 	}
-	if c.opts.Disk != nil {
-		c.opts.Disk.Admit()
-	}
 	origin, _ = c.store.origin()
 	if err := c.net.gossip.SetClusterID(origin); err != nil {
 		return fmt.Errorf("advertise cluster ID: %w", err)
 	}
 	c.net.gossip.SetKnownAddrs(func() []string { return append(c.net.memberAddrs(), c.opts.Join...) })
 	c.tasks.start(c.heartbeats.run)
+	if c.opts.Disk != nil {
+		c.opts.Disk.Admit() // This syncs, so the heartbeats must be running.
+	}
 	if c.opts.Dir != "" {
 		c.tasks.start(c.data.recordKeyCounts)
 	}
@@ -215,6 +215,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindForwardRecover, c.recoverer.handleRecover)
 	t.HandleRequest(kindCheckMembership, c.recoverer.handleCheckMembership)
 	t.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.handleRequest)
+	t.HandleRequest(kindProbeDisk, c.data.handleProbeDisk)
 	t.HandleRequest(kindBackup, Backups{c}.handleRequest)
 }
 

@@ -59,8 +59,8 @@ func (ld *localData) isOrphan() bool {
 // shardsInRanges returns the stored shards whose data covers their slots in ranges, which come from the identity file.
 // It leaves out the child of a split that the node never saw commit, whose number another split may have used since.
 //
-// A node records new ranges before it opens shards with them. If that write failed, a shard that the node has served
-// may not fit. The error then reports it, because a catalog with these ranges would misplace its keys.
+// A node records new ranges before it opens shards with them. If that write failed or was slow, a shard that the node
+// has served may not fit. The error then reports it, because a catalog with these ranges would misplace its keys.
 func (ld *localData) shardsInRanges(ranges *topology.Slots) (usable []topology.StoredShard, err error) {
 	for _, stored := range ld.storedShards() {
 		fits := stored.Shard < ranges.Shards()

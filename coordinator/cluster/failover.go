@@ -43,7 +43,7 @@ func (p *proposer) sealAndPropose(e *catalog.Entry, removal bool) (catalog.Resul
 	if err != nil {
 		return catalog.Result{}, err
 	}
-	ctx, cancel := context.WithTimeout(p.tasks.ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(p.tasks.ctx, p.raft.commitTimeout())
 	defer cancel()
 	// Only a reporter is known to hold the log up to the cut. Its report also shows that it is alive, which matters
 	// because a failover to a dead replica would make a running primary discard the last copy of its data.

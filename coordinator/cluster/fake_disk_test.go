@@ -61,6 +61,8 @@ func (d *fakeDisk) RestartInfo() catalog.RestartInfo {
 
 func (d *fakeDisk) RollBack([]catalog.LogPosition) error { return errors.ErrUnsupported }
 
+func (d *fakeDisk) Probe() error { return nil }
+
 func (d *fakeDisk) Admit() {}
 
 // applyTopology records the shards that the node has, as real shard engines would.

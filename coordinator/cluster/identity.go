@@ -188,15 +188,16 @@ func (nd *nodeDir) resetLog(id identity) (identity, error) {
 	return id, nil
 }
 
-// recordCluster saves which cluster the node belongs to, the slots of its shards, and its key patterns.
-func (nd *nodeDir) recordCluster(id *identity, cluster string, recoveries int, slots *topology.Slots) error {
+// setCluster sets which cluster the node belongs to, the slots of its shards, and its key patterns. It reports whether
+// any of them has changed.
+func (id *identity) setCluster(cluster string, recoveries int, slots *topology.Slots) bool {
 	patterns := slots.KeyPatterns().Encode()
-	if nd.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries && slots.SameRanges(id.Ranges.Slots) &&
+	if id.Cluster == cluster && id.Recoveries == recoveries && slots.SameRanges(id.Ranges.Slots) &&
 		id.KeyPatterns == patterns {
-		return nil
+		return false
 	}
 	id.Cluster, id.Recoveries, id.Ranges, id.KeyPatterns = cluster, recoveries, slotRanges{slots}, patterns
-	return nd.writeIdentity(*id)
+	return true
 }
 
 func (nd *nodeDir) close() (err error) {

@@ -210,7 +210,7 @@ var errNoMemberReachable = errors.New("no member is reachable")
 // of the result, and not an error.
 func (j *joiner) request(ctx context.Context, bootstrap bool, passwordHash string) (catalog.Result, error) {
 	at := j.opts.Clock.UnixMilli()
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, j.raft.commitTimeout())
 	defer cancel()
 	if bootstrap {
 		if j.net.clusterID() != "" {

@@ -93,6 +93,8 @@ func (l *leader) run() {
 			l.confirming = false
 			if r.err == nil && r.term == l.term {
 				l.acknowledge(r.heartbeats)
+			} else {
+				l.noteUnanswered(r.heartbeats)
 			}
 			l.scheduleBatch()
 		case plan := <-l.planned:
@@ -172,6 +174,14 @@ func (l *leader) acknowledge(heartbeats []pendingHeartbeat) {
 	}
 }
 
+func (l *leader) noteUnanswered(heartbeats []pendingHeartbeat) {
+	l.store.read(func(s *catalog.State) {
+		for _, hb := range heartbeats {
+			l.leases.Unanswered(s, hb.id, hb.incarnation, l.opts.leaseNow())
+		}
+	})
+}
+
 // tick tracks changes of leadership, and runs the lease manager and the controller.
 func (l *leader) tick() {
 	st := l.raft.status()
@@ -213,9 +223,10 @@ func (l *leader) tick() {
 	}
 }
 
-// appendDurableOffsets appends the entry that records the members' durable offsets, if one is due.
+// appendDurableOffsets appends the entry that records the members' durable offsets, if one is due. It waits while
+// other entries are uncommitted, so that it does not add to the queue of a slow disk.
 func (l *leader) appendDurableOffsets(entries []*catalog.Entry, s *catalog.State, v catalog.View) []*catalog.Entry {
-	if v.Now < l.nextDurableOffsets {
+	if st := l.raft.status(); v.Now < l.nextDurableOffsets || st.Commit < st.Last {
 		return entries
 	}
 	e := s.DurableOffsetsEntry(v)
@@ -239,7 +250,7 @@ func (l *leader) beginTerm(term uint64) {
 // propose proposes an entry in the background. If the entry is a failover, the primary's log is sealed first.
 func (l *leader) propose(e *catalog.Entry) {
 	l.tasks.start(func() {
-		ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
+		ctx, cancel := context.WithTimeout(l.tasks.ctx, l.raft.commitTimeout())
 		defer cancel()
 		l.logFailedProposal(l.proposer.proposeLocally(ctx, e))
 	})
@@ -310,7 +321,7 @@ func (l *leader) changeConf(a catalog.ConfChange) {
 }
 
 func raftView(st *consensus.Status) catalog.Raft {
-	r := catalog.Raft{Self: st.ID, Commit: st.Commit, Pending: st.Conf.Joint()}
+	r := catalog.Raft{Self: st.ID, Commit: st.Commit, Pending: st.Conf.Joint(), SyncTime: syncTime(st).Milliseconds()}
 	r.Peers = append(r.Peers, catalog.Peer{ID: st.ID, Voter: st.Conf.IsVoter(st.ID), Active: true, Match: st.Last})
 	for _, p := range st.Peers {
 		if p.ID != st.ID {

@@ -31,6 +31,7 @@ const (
 	kindSeal          // request from the leader: a troupev1.Seal, whose response is a troupev1.Report
 	kindResume        // request to the leader: let the node with the given name join without its replicas
 	kindBackup        // request: a troupev1.BackupRequest
+	kindProbeDisk     // request: test the recipient's disk
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.

@@ -90,6 +90,9 @@ type Disk interface {
 	RollBack(limits []catalog.LogPosition) error
 	// Admit is called once the catalog has accepted the node with its RestartInfo, and before any shard is opened.
 	Admit()
+	// Probe writes and syncs a file. It returns an error if that fails, or if the disk is full or has recently been
+	// slow.
+	Probe() error
 }
 
 // BootstrapOptions controls whether and how this node creates a new cluster.

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// proposeTimeout limits a single attempt.
-	proposeTimeout = 2 * time.Second
+	// proposeTimeout limits a single attempt. Slow syncs extend it up to maxCommitTimeout.
+	proposeTimeout   = 2 * time.Second
+	maxCommitTimeout = 15 * time.Second
 	// prerequisiteWait is how long a join or a removal waits for a seal before it is refused with FailoverPending. Most
 	// seals take two round trips, but a seal can outlast proposeTimeout.
 	prerequisiteWait = 500 * time.Millisecond
@@ -65,7 +66,7 @@ func (p *proposer) propose(ctx context.Context, e *catalog.Entry) (catalog.Resul
 }
 
 func (p *proposer) proposeOnce(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.raft.commitTimeout())
 	defer cancel()
 	if p.raft.status().IsLeader {
 		return p.proposeLocally(ctx, e)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/transport"
@@ -70,6 +71,17 @@ func (g *raftGroup) status() consensus.Status {
 		return r.Status()
 	}
 	return consensus.Status{}
+}
+
+// commitTimeout limits an attempt to commit an entry. The entry may have to wait for a sync in progress and then for
+// its own.
+func (g *raftGroup) commitTimeout() time.Duration {
+	st := g.status()
+	return min(proposeTimeout+2*syncTime(&st), maxCommitTimeout)
+}
+
+func syncTime(st *consensus.Status) time.Duration {
+	return time.Duration(st.SyncTicks) * runner.DefaultTick
 }
 
 // replace installs the runner that ForceNewGroup returned.

@@ -44,6 +44,8 @@ type Missing struct {
 	Rejection string
 	// Refusal says why the running nodes are not enough for a recovery. It is usually empty.
 	Refusal string
+	// Electing is true if a quorum of the voters is reachable, so that no recovery is needed.
+	Electing bool
 	// Stale is true if all survivors have restarted, so that the missing nodes may have continued without them.
 	Stale bool
 	// WithoutCatalog names the running nodes that have lost their catalog log, and therefore cannot vote.
@@ -92,9 +94,12 @@ func (rc *recoverer) assess(ctx context.Context) Missing {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	m, logs := rc.missing(), rc.surveyLogs(ctx)
-	if rc.data.isOrphan() {
+	switch err := rc.checkQuorumLost(logs.withoutCatalog); {
+	case rc.data.isOrphan():
 		m.Newest = logs.newest
-	} else if rc.checkQuorumLost(logs.withoutCatalog) == nil {
+	case errors.Is(err, errElecting):
+		m.Electing = logs.err == nil
+	case err == nil:
 		m.Newest, m.WithoutCatalog = logs.newest, logs.withoutCatalog
 		if m.Newest == nil {
 			if err := rc.rehearse(); err != nil {

@@ -58,7 +58,7 @@ func (l *leader) handleSuspect(from transport.From, payload []byte) {
 		if dialErr == nil || l.raft.status().Term != term {
 			return
 		}
-		ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
+		ctx, cancel := context.WithTimeout(l.tasks.ctx, l.raft.commitTimeout())
 		defer cancel()
 		r, err := l.proposer.failOver(ctx, entry, false) // This seals the log before it proposes the entry.
 		l.logFailedProposal(r, err)

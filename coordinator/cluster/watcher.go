@@ -13,6 +13,10 @@ import (
 // lossReminderInterval is how often a node logs a reminder of the data losses that no operator has acknowledged.
 const lossReminderInterval = 10 * time.Minute
 
+// maxIdentityWait is how long a serving node waits for its identity file before it applies a topology, which its lease
+// depends on. Only a node that loses its catalog needs the file to be current; see localData.shardsInRanges.
+const maxIdentityWait = 100 * time.Millisecond
+
 // catalogWatcher publishes a Snapshot whenever the catalog or gossip changes.
 type catalogWatcher struct {
 	opts   *Options
@@ -27,6 +31,8 @@ type catalogWatcher struct {
 	applied    Snapshot        // the last snapshot that the subscriber has applied
 	markedDown map[string]bool // the addresses that are marked down in the transport
 	superseded bool            // the subscriber has been told that it is superseded
+	// identitySaved is closed when the last write of the identity file has ended. It is nil before the first.
+	identitySaved chan struct{}
 }
 
 func (w *catalogWatcher) run() {
@@ -102,8 +108,27 @@ func (w *catalogWatcher) recordCluster(last, topo *topology.Topology) {
 	if r.Count > 0 {
 		w.net.gossip.SetRecovery(r)
 	}
-	if err := w.self.dir.recordCluster(&w.self.id, origin, r.Count, topo.Slots); err != nil {
-		w.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
+	if w.opts.Dir == "" || !w.self.id.setCluster(origin, r.Count, topo.Slots) {
+		return
+	}
+	id, previous, saved := w.self.id, w.identitySaved, make(chan struct{})
+	w.identitySaved = saved
+	w.tasks.start(func() {
+		defer close(saved)
+		if previous != nil {
+			<-previous
+		}
+		if err := w.self.dir.writeIdentity(id); err != nil {
+			w.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
+		}
+	})
+	var timeout <-chan time.Time
+	if last != nil {
+		timeout = time.After(maxIdentityWait)
+	}
+	select {
+	case <-saved:
+	case <-timeout:
 	}
 }
 

@@ -127,6 +127,8 @@ type MissingStatus struct {
 	Rejection string `json:"rejection,omitempty"`
 	// Refusal says why the running nodes are not enough for a recovery.
 	Refusal string `json:"refusal,omitempty"`
+	// Electing is true if a quorum of the voters is reachable, so that no recovery is needed.
+	Electing bool `json:"electing,omitempty"`
 	// Stale is true if all survivors have restarted, so that any shard may lack writes that the missing nodes accepted.
 	Stale bool `json:"stale,omitempty"`
 	// WithoutCatalog names the running nodes that have lost their catalog, and therefore cannot vote. If the responding
@@ -190,7 +192,7 @@ type NodeData struct {
 	// Restarting is true during a graceful restart. The node is expected back, so its replicas are not re-created
 	// elsewhere.
 	Restarting bool `json:"restarting"`
-	// BadDisk is true if the node is stopping or has stopped because its disk is full or failing.
+	// BadDisk is true if the node is stopping or has stopped because its disk is full, failing or hung.
 	BadDisk bool `json:"bad_disk"`
 	// Syncing lists the nodes that are receiving any of this node's shards, and InSync the other nodes that replicate
 	// any. Their number says nothing about safety, because each may hold only some of the shards; see ShardReplicas.

@@ -32,6 +32,7 @@ type Epoll struct {
 	wg             sync.WaitGroup
 	acceptErrors   AcceptErrorLog
 	nesting        nesting
+	sockets        socketSet[int] // the descriptors of the listeners and connections
 }
 
 // NewEpoll creates o.Loops event loops, and starts them unless they are supervised. keepAlive returns the TCP keepalive
@@ -89,11 +90,21 @@ func (d *Epoll) CloseListeners() {
 	}
 }
 
+// Sever implements Driver.
+func (d *Epoll) Sever() {
+	d.sockets.each(func(fd int) { _ = unix.Shutdown(fd, unix.SHUT_RDWR) }) // The peer may have disconnected already.
+}
+
+func (d *Epoll) closeSocket(fd int) {
+	d.sockets.remove(fd)
+	unix.Close(fd)
+}
+
 // closeListeners accepts a final batch of pending connections and then closes the listening sockets.
 func (l *loop) closeListeners() {
 	for _, ln := range l.listeners {
 		l.accept(ln)
-		unix.Close(ln.fd)
+		l.driver.closeSocket(ln.fd)
 	}
 	l.listeners = nil
 }
@@ -376,6 +387,7 @@ func (l *loop) conn(ev *unix.EpollEvent) *epollConn {
 
 // add stores c in l.conns and assigns its index.
 func (l *loop) add(c *epollConn) {
+	l.driver.sockets.add(c.sock)
 	if n := len(l.free) - 1; n >= 0 {
 		c.index, l.free = l.free[n], l.free[:n]
 		l.conns[c.index] = c
@@ -420,7 +432,7 @@ func (l *loop) runPosted() {
 // shutdown runs the remaining posted functions, sends whatever output the sockets accept, and closes the loop.
 func (l *loop) shutdown() {
 	for _, ln := range l.listeners {
-		unix.Close(ln.fd)
+		l.driver.closeSocket(ln.fd)
 	}
 	l.listeners = nil
 	l.runPosted()
@@ -457,10 +469,11 @@ func (l *loop) close() {
 // listen registers a listening socket with the loop.
 func (l *loop) listen(ln listener) error {
 	if err := l.register(ln.fd, unix.EPOLLIN, int32(ln.fd), 0); err != nil {
-		unix.Close(ln.fd)
+		l.driver.closeSocket(ln.fd)
 		return err
 	}
 	l.listeners = append(l.listeners, ln)
+	l.driver.sockets.add(ln.fd)
 	return nil
 }
 

@@ -40,6 +40,9 @@ func (l *loop) accept(ln listener) {
 		fd, sa, err := unix.Accept4(ln.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 		switch err {
 		case nil:
+		case unix.EINVAL: // The socket has been severed, and would be reported as ready in every iteration.
+			l.pauseAccept(ln.fd)
+			return
 		case unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM:
 			l.driver.acceptErrors.Report(err)
 			l.pauseAccept(ln.fd)
@@ -427,7 +430,7 @@ func (c *epollConn) closeSocket() {
 	if c.tls != nil {
 		_ = c.tls.conn.CloseWrite() // best effort: close_notify tells the client that the output was not truncated
 	}
-	unix.Close(c.sock)
+	c.loop.driver.closeSocket(c.sock)
 }
 
 // detach implements connDriver.

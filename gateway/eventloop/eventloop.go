@@ -114,6 +114,9 @@ type Driver interface {
 	Serve(l net.Listener, open Opener) error
 	// CloseListeners closes the listening sockets, so that new clients are refused and can try another server.
 	CloseListeners()
+	// Sever refuses new clients and breaks all connections, even if the loops are blocked. Unsent output is lost. The
+	// driver must still be closed.
+	Sever()
 	// Adopt hands an existing connection to the loop that has the given worker, and calls open to create its session.
 	// The driver owns the socket from then on, even if Adopt returns an error.
 	Adopt(sock net.Conn, worker any, open Opener) error

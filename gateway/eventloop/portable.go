@@ -36,6 +36,7 @@ type Portable struct {
 	acceptErrors    AcceptErrorLog
 	gate            OutputGate
 	held            sync.Map // connections whose output is waiting for a commit
+	sockets         socketSet[net.Conn]
 
 	mu        sync.Mutex
 	closed    bool
@@ -109,6 +110,7 @@ func (d *Portable) start(conn net.Conn, seq int, open Opener) {
 			Enable: s > 0, Idle: idle, Interval: max(idle/keepAliveProbes, time.Second), Count: keepAliveProbes,
 		})
 	}
+	d.sockets.add(conn)
 	d.wg.Add(1) // see portableLoop.closed
 	c.loop.post(func() { c.open(open) })
 }
@@ -121,6 +123,12 @@ func (d *Portable) CloseListeners() {
 		l.Close()
 	}
 	d.listeners = nil
+}
+
+// Sever implements Driver.
+func (d *Portable) Sever() {
+	d.CloseListeners()
+	d.sockets.each(func(sock net.Conn) { sock.Close() })
 }
 
 // Adopt implements Driver.
@@ -433,6 +441,7 @@ func (c *portableConn) close() {
 	c.closed = true
 	c.cancelStop()
 	c.loop.closed++
+	c.driver.sockets.remove(c.sock)
 	defer c.sock.Close() // The session must end first; see Session.Closed.
 	close(c.consumed)
 	c.in.abandon()
@@ -448,6 +457,7 @@ func (c *portableConn) close() {
 // the socket again.
 func (c *portableConn) detach() (net.Conn, error) {
 	sock := c.sock
+	c.driver.sockets.remove(sock)
 	c.sock = noSocket{}
 	c.close()
 	return sock, nil

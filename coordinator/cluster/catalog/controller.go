@@ -15,6 +15,9 @@ const (
 	// slots. Several nodes that start in quick succession then cause a single round of moves. A quick restart causes
 	// none, and neither does a new maxmemory, which the members report at different times.
 	settleTime = 3000
+	// slowSyncTime is the value of Raft.SyncTime from which shards are neither balanced nor split, unless an operator
+	// has asked for that within loadMoveInterval. A shard's clients wait for the entry that ends its move.
+	slowSyncTime = 500
 	// loadMoveInterval is how long moves that balance traffic wait after any move for load, so that the reported
 	// command rates reflect it.
 	loadMoveInterval = 60_000
@@ -66,10 +69,11 @@ type HeartbeatInfo struct {
 
 // Raft describes the catalog's Raft group as its leader sees it.
 type Raft struct {
-	Self    uint64 // the leader's Raft ID
-	Commit  uint64
-	Pending bool // a configuration change is in progress, or the configuration is joint
-	Peers   []Peer
+	Self     uint64 // the leader's Raft ID
+	Commit   uint64
+	Pending  bool // a configuration change is in progress, or the configuration is joint
+	Peers    []Peer
+	SyncTime int64 // how long the leader's log takes to sync, in milliseconds
 }
 
 // Peer is a node of the Raft group, which may be the leader itself.
@@ -123,6 +127,7 @@ type Controller struct {
 	membersChangedAt int64
 	capacities       []int64 // of the members, in bytes
 	settledAt        int64   // when the members and their capacities will have been stable for settleTime
+	requestedUntil   int64   // loadMoveInterval after the last call to Rebalance
 	lastLoadMoveAt   int64
 	movedForLoad     bool
 	imbalancedSince  int64 // when the plan first contained load-balancing moves; valid if imbalanced is set
@@ -200,7 +205,7 @@ func (c *Controller) SetPlan(p *Plan, now int64) { c.plan, c.plannedAt = p, now 
 // Rebalance lets the balancing moves and splits of the next plan start without the usual delays.
 func (c *Controller) Rebalance(now int64) {
 	c.plan = nil
-	c.settledAt = now
+	c.settledAt, c.requestedUntil = now, now+loadMoveInterval
 	c.movedForLoad = false
 	c.imbalanced, c.imbalancedSince = true, now-opsImbalanceTime
 	c.splits.expire(now)
@@ -219,7 +224,8 @@ func (c *Controller) observe(s *State, v View) {
 	if !slices.Equal(members, c.members) {
 		c.membersChangedAt = v.Now
 	}
-	if !slices.Equal(members, c.members) || !slices.Equal(capacities, c.capacities) {
+	slowSyncs := v.Raft.SyncTime >= slowSyncTime && v.Now >= c.requestedUntil
+	if !slices.Equal(members, c.members) || !slices.Equal(capacities, c.capacities) || slowSyncs {
 		c.members, c.capacities, c.settledAt, c.splits.stableSince = members, capacities, v.Now+settleTime, v.Now
 	}
 	nonMember := map[uint64]bool{}

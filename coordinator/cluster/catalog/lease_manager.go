@@ -40,7 +40,7 @@ type LeaseManager struct {
 // leaseState is the leader's record of one incarnation's lease.
 type leaseState struct {
 	incarnation  uint64
-	ackedAt      int64 // time of the last acknowledgement
+	ackedAt      int64 // time of the last acknowledgement, or of a later call to Unanswered
 	heartbeatAt  int64 // time of the last heartbeat
 	downProposed bool  // a Down entry has been proposed but not yet applied
 	down         bool  // the member was down when the state was last checked
@@ -78,6 +78,7 @@ func (lm *LeaseManager) leaseOf(m *Member, now int64) *leaseState {
 // must confirm its leadership and apply all committed entries (ReadIndex).
 func (lm *LeaseManager) Heartbeat(s *State, id string, incarnation uint64, now int64) HeartbeatResponse {
 	if lm.term == 0 || lm.term != s.term {
+		lm.Unanswered(s, id, incarnation, now)
 		return NoResponse
 	}
 	m := s.ByID(id)
@@ -91,6 +92,14 @@ func (lm *LeaseManager) Heartbeat(s *State, id string, incarnation uint64, now i
 	}
 	lease.ackedAt = now
 	return Ack
+}
+
+// Unanswered records a heartbeat that the leader could not acknowledge for a reason of its own, such as a slow commit
+// at the start of its term. The member is then not marked down for the lack of that acknowledgement.
+func (lm *LeaseManager) Unanswered(s *State, id string, incarnation uint64, now int64) {
+	if m := s.ByID(id); lm.term != 0 && m != nil && m.Incarnation == incarnation {
+		lm.leaseOf(m, now).ackedAt = now
+	}
 }
 
 // Tick returns the entries to propose now. It must be called at least every HeartbeatInterval. now is monotonic time,

@@ -221,7 +221,7 @@ type Status struct {
 	LogBytes              uint64 // size of the applied entries that are still in the log
 	// Oversize counts the snapshots that were skipped because they exceeded MaxSnapshot.
 	Oversize int
-	// SyncTicks is the number of whole ticks that the last or the current sync of the log has taken.
+	// SyncTicks is the number of whole ticks that the current sync of the log, or a recent one, has taken.
 	SyncTicks int
 	Log       LogCondition
 	Conf      Conf

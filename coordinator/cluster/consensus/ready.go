@@ -3,13 +3,11 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"sync"
 
+	"github.com/troupedb/troupe/coordinator/cluster/consensus/wal"
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/troupedb/troupe/coordinator/cluster/consensus/wal"
 )
 
 // Message is an encoded Raft message for node To. It may be lost.
@@ -83,13 +81,16 @@ func (n *RaftMember) holdMessages(messages []*pb.Message) (due []*pb.Message) {
 
 // deliver passes the messages for this node to raft, and encodes the others.
 func (n *RaftMember) deliver(messages []*pb.Message) (out []Message) {
-	currentLearners := sync.OnceValue(n.currentLearners)
+	var current map[uint64]bool // computed for the first heartbeat
 	for _, m := range messages {
+		if m.GetType() == pb.MsgHeartbeat && current == nil {
+			current = n.currentLearners()
+		}
 		switch {
 		case m.GetTo() == n.cfg.ID:
 			_ = n.node.Step(m) // This fails only if the node has left the group.
 			continue
-		case m.GetType() == pb.MsgHeartbeat && currentLearners()[m.GetTo()]:
+		case m.GetType() == pb.MsgHeartbeat && current[m.GetTo()]:
 			continue
 		case m.GetType() == pb.MsgSnap:
 			n.trackSnapshot(m.GetTo())

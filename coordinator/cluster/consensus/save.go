@@ -12,6 +12,8 @@ const (
 	maxUnsavedBytes = 32 << 20
 	// unsavedOverhead is what each such update, entry or message counts in addition to its data, in bytes.
 	unsavedOverhead = 256
+	// syncMemoryTicks is how long the duration of a sync is taken to predict that of the next.
+	syncMemoryTicks = 200
 )
 
 // saveQueue holds what waits for the disk. One batch is being saved while the next one grows.
@@ -22,6 +24,7 @@ type saveQueue struct {
 	released     []*pb.Message
 	// ticks is the age of the batch that is being saved, and lastTicks is the duration of the last one with a sync.
 	ticks, lastTicks int
+	idleTicks        int // since the last sync ended
 }
 
 // saveBatch is a sequence of updates, and the messages that wait for them. It holds messages only if it has updates.
@@ -69,6 +72,8 @@ func (q *saveQueue) begin() []wal.Update {
 func (q *saveQueue) tick() {
 	if q.saving.syncs {
 		q.ticks++
+	} else if q.idleTicks++; q.idleTicks > syncMemoryTicks {
+		q.lastTicks = 0
 	}
 }
 
@@ -90,7 +95,7 @@ func (q *saveQueue) forbids(m *pb.Message) bool {
 func (n *RaftMember) Saved() {
 	q := &n.unsaved
 	if q.saving.syncs {
-		q.lastTicks = q.ticks
+		q.lastTicks, q.idleTicks = q.ticks, 0
 	}
 	q.released, q.saving, q.ticks = append(q.released, q.saving.held...), saveBatch{}, 0
 }

@@ -32,7 +32,8 @@ func TestReadsDoNotWaitForDisks(t *testing.T) {
 	for range 100 {
 		reads := w.stats.Reads
 		w.randomNode().read()
-		if w.runTicks(1); w.stats.Reads == reads || w.leader() != leader {
+		w.runTicks(1)
+		if w.stats.Reads == reads || w.leader() != leader {
 			t.Fatal("a read has waited, or the leader has changed")
 		}
 	}
@@ -47,7 +48,8 @@ func TestNodeWithHungDiskAppliesEntries(t *testing.T) {
 		hung := w.nodes[id+1]
 		hung.syncTicks = math.MaxInt
 		w.commitEntries(100)
-		if w.runTicks(1); hung.m.last != w.highest {
+		w.runTicks(1)
+		if hung.m.last != w.highest {
 			t.Errorf("node %d has applied %d of %d entries", hung.id, hung.m.last, w.highest)
 		}
 		hung.crash()

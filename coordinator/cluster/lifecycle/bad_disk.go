@@ -50,17 +50,23 @@ func (s *Shutdown) CheckDisk() {
 	if m == nil || !s.storage.Durable() {
 		return
 	}
-	bad := s.storage.Full()
+	if s.storage.Full() {
+		s.beginBadDisk(func(ctx context.Context) error { return s.giveUpShards(ctx, m) })
+	}
+}
+
+// beginBadDisk runs giveUp in the background, unless the node is already stopping or has just tried.
+func (s *Shutdown) beginBadDisk(giveUp func(context.Context) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := &s.badDisk
-	b.reported = b.reported && bad
-	if !bad || s.stopped || s.withCluster || s.current != nil || b.cancel != nil || time.Now().Before(b.retryAt) {
+	if s.stopped || s.withCluster || s.current != nil || b.cancel != nil || time.Now().Before(b.retryAt) {
 		return
 	}
+	b.reported = b.reported && time.Since(b.retryAt) < badDiskRetryDelay // Otherwise the disk has worked in between.
 	ctx, cancel := context.WithCancel(s.storage.ctx)
 	b.cancel, b.neededBytes = cancel, minFreeBytes+s.shards.Memory.Used()
-	go func() { s.finishBadDisk(ctx, s.giveUpShards(ctx, m)) }()
+	go func() { s.finishBadDisk(ctx, giveUp(ctx)) }()
 }
 
 // giveUpShards makes replicas the primaries of the node's shards.
@@ -94,11 +100,12 @@ func (s *Shutdown) finishBadDisk(ctx context.Context, err error) {
 	switch b := &s.badDisk; {
 	case ctx.Err() != nil || s.stopped:
 	case err == nil:
-		s.storage.logger.Warn("disk is full or failing; this node has given up its shards until the disk works again")
+		s.storage.logger.Warn("disk is full, failing or hung; this node has given up its shards until it works again")
 		s.stopLocked()
 	default:
 		if !b.reported {
-			s.storage.logger.Warn("disk is full or failing, but this node cannot give up its shards", "error", err)
+			s.storage.logger.Warn("disk is full, failing or hung, but this node cannot give up its shards",
+				"error", err)
 		}
 		b.abandon()
 		b.retryAt, b.reported = time.Now().Add(badDiskRetryDelay), true

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -27,6 +28,8 @@ type Shutdown struct {
 	member  func() *Member
 	notices notice.Printer
 	done    chan struct{} // closed when the node must stop
+	// othersSlow is set if the disks of the other nodes were slow too when this node's disk last hung.
+	othersSlow atomic.Bool
 
 	mu           sync.Mutex
 	current      *handoff  // nil if no handoff is in progress

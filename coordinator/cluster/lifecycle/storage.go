@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/coordinator/shardtable"
@@ -45,9 +46,10 @@ type Storage struct {
 	replicas      atomic.Pointer[replication.Manager] // nil until the node has joined
 	checkpointing atomic.Bool                         // a checkpoint of all shards is running or about to start
 	overdue       atomic.Bool                         // the node has warned about the size of its journal
+	probing       atomic.Bool                         // Probe is using the disk
 	pruning       atomic.Bool                         // pruneSetAside is running, or has nothing left to do
 
-	mu           sync.Mutex
+	mu           syncutil.LongMutex
 	options      persist.Options
 	fs           *vfs.LockedDir
 	store        *persist.Store    // nil if the data is in memory only

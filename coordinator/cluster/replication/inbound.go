@@ -143,7 +143,7 @@ func splitFrames(in []byte) iter.Seq[[]byte] {
 // sync, so that the event loop does not wait for the disk. The caller must hold the replica's mutex.
 func (l *inboundLink) acknowledge() error {
 	if l.awaitingSync {
-		return nil
+		return l.grantDuringSync()
 	}
 	r := l.replica
 	// The journal has whatever the replica acknowledges (storage.md, invariant 8).
@@ -153,9 +153,18 @@ func (l *inboundLink) acknowledge() error {
 	p := progress{l.received, r.log.Stored()}
 	if journal := r.mgr.opts.Journal; journal != nil && !journal.Stored(r.offset, l.synced) {
 		l.deferred, l.awaitingSync = p, true
+		return l.grantDuringSync()
+	}
+	return l.sendAck(p, 0)
+}
+
+// grantDuringSync grants a lease if the deferred acknowledgement may come too late for that. The caller must hold the
+// replica's mutex.
+func (l *inboundLink) grantDuringSync() error {
+	if l.replica.mgr.diskDelay() < readLease/8 {
 		return nil
 	}
-	return l.sendAck(p)
+	return l.sendAck(progress{received: l.received}, ackLeaseOnly)
 }
 
 // onSync sends the deferred acknowledgement, and acknowledges what has arrived since.
@@ -167,14 +176,14 @@ func (l *inboundLink) onSync() {
 	if r.link != l || r.closed {
 		return
 	}
-	if l.sendAck(l.deferred) != nil || l.received > l.deferred.received && l.acknowledge() != nil {
+	if l.sendAck(l.deferred, 0) != nil || l.received > l.deferred.received && l.acknowledge() != nil {
 		l.sock.Disconnect()
 	}
 }
 
 // sendAck sends an acknowledgement unless the log is sealed. That grants a lease. The caller must hold the replica's
 // mutex.
-func (l *inboundLink) sendAck(p progress) error {
+func (l *inboundLink) sendAck(p progress, flags ackFlags) error {
 	r := l.replica
 	if _, ok := r.log.Acknowledge(); !ok {
 		return nil
@@ -184,7 +193,6 @@ func (l *inboundLink) sendAck(p progress) error {
 	if l.wasRead {
 		l.wasRead, l.readsUntil = false, now+readInterest
 	}
-	flags := ackFlags(0)
 	if l.servesReads = now < l.readsUntil; l.servesReads {
 		flags |= ackServesReads
 	}

@@ -315,3 +315,11 @@ func (mgr *Manager) AwaitPoint(ctx context.Context, point *catalog.RecoveryPoint
 	}
 	return nil
 }
+
+// diskDelay returns how long this node's disk has recently delayed commits and acknowledgements.
+func (mgr *Manager) diskDelay() time.Duration {
+	if mgr.opts.Journal == nil {
+		return 0
+	}
+	return mgr.opts.Journal.CommitDelay().Recent
+}

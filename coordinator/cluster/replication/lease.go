@@ -46,8 +46,8 @@ func (r *leaseRenewal) beforeSend(offset uint64) {
 
 // renewLease extends the log's read lease if the replica has acknowledged the pending renewal. The caller must hold
 // l.mu.
-func (l *replicaLink) renewLease() {
-	if r := &l.renewal; r.pending && l.received > r.offset {
+func (l *replicaLink) renewLease(received uint64) {
+	if r := &l.renewal; r.pending && received > r.offset {
 		r.pending = false
 		if l.synchronous {
 			l.log.GrantLease(r.clock, r.sentAt+readLease)

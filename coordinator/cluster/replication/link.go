@@ -68,6 +68,8 @@ const (
 	ackServesReads ackFlags = 1 << iota
 	// ackBusy means that the replica's node serves clients, so a full sync should leave it time for them.
 	ackBusy
+	// ackLeaseOnly means that the replica waits for its disk. The acknowledgement grants a lease, and nothing else.
+	ackLeaseOnly
 )
 
 var (
@@ -320,12 +322,12 @@ func (l *replicaLink) onAck(received, position uint64, flags ackFlags) uint64 {
 	defer l.mu.Unlock()
 	l.commits.servesReads, l.replicaBusy = flags&ackServesReads != 0, flags&ackBusy != 0
 	l.commits.wakeIfWanted()
-	if received > l.received {
+	l.renewLease(received)
+	if received > l.received && flags&ackLeaseOnly == 0 {
 		if l.silentTicks > l.slowestAck {
 			l.slowestAck, l.decayIn = l.silentTicks, slowAckHalfLife
 		}
 		l.received, l.silentTicks = received, 0
-		l.renewLease()
 	}
 	l.position = max(l.position, position)
 	if !l.synchronous {
@@ -341,7 +343,10 @@ func (l *replicaLink) onAck(received, position uint64, flags ackFlags) uint64 {
 // The limit is normally primary.MaxSilentTicks. If the replica is suspected, it drops to primary.SuspectedSilentTicks.
 // To allow for busy machines, it is then extended to three times the slowest recent acknowledgement. Progress is
 // measured in bytes, not records, because a large value takes a long time to send.
-func (l *replicaLink) checkLiveness(suspected bool) (unresponsive bool) {
+//
+// diskTicks is how long the primary's own disk delays commits. A replica that is not suspected may take twice as long,
+// because disks that are slow everywhere must not cost any replicas.
+func (l *replicaLink) checkLiveness(suspected bool, diskTicks int) (unresponsive bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.decayIn--; l.decayIn <= 0 {
@@ -351,9 +356,9 @@ func (l *replicaLink) checkLiveness(suspected bool) (unresponsive bool) {
 		l.silentTicks = 0
 		return false
 	}
-	limit := primary.MaxSilentTicks
+	limit := primary.MaxSilentTicks + 2*diskTicks
 	if suspected {
-		limit = min(max(primary.SuspectedSilentTicks, 3*l.slowestAck), limit)
+		limit = min(max(primary.SuspectedSilentTicks, 3*l.slowestAck), primary.MaxSilentTicks)
 	}
 	l.silentTicks++
 	if l.silentTicks <= limit {

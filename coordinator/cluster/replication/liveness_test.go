@@ -14,7 +14,7 @@ func TestAdaptiveTimeout(t *testing.T) {
 	l := &replicaLink{synchronous: true, catchUpTarget: targetReached}
 	ticksUntilDropped := func(suspected bool) (ticks int) {
 		l.sent++
-		for ticks = 1; !l.checkLiveness(suspected); {
+		for ticks = 1; !l.checkLiveness(suspected, 0); {
 			ticks++
 		}
 		l.onAck(l.sent, 0, 0)
@@ -29,13 +29,27 @@ func TestAdaptiveTimeout(t *testing.T) {
 		}
 	}
 	for range 10 * slowAckHalfLife { // a long period without delays
-		l.checkLiveness(true)
+		l.checkLiveness(true, 0)
 	}
 	if got := ticksUntilDropped(true); got != primary.SuspectedSilentTicks+1 {
 		t.Errorf("after the timeout should have decayed: removed after %d ticks", got)
 	}
 	if got := ticksUntilDropped(false); got != primary.MaxSilentTicks+1 {
 		t.Errorf("not suspected: removed after %d ticks", got)
+	}
+}
+
+// A replica that waits for its disk is dropped although it grants leases, unless the primary's disk is slow too.
+func TestReplicaWithSlowDisk(t *testing.T) {
+	for _, diskTicks := range []int{0, 20} {
+		l, ticks := &replicaLink{synchronous: true, catchUpTarget: targetReached, sent: 1}, 0
+		for ; ticks < 1000 && !l.checkLiveness(false, diskTicks); ticks++ {
+			l.sent++
+			l.onAck(l.sent, 0, ackLeaseOnly)
+		}
+		if want := primary.MaxSilentTicks + 2*diskTicks; ticks != want {
+			t.Errorf("removed after %d ticks, want %d", ticks, want)
+		}
 	}
 }
 

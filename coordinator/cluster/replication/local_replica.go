@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/replication/replica"
@@ -34,7 +35,7 @@ type localReplica struct {
 	mirrorRef atomic.Pointer[mirror.Mirror]
 	done      chan struct{} // closed once the replica has given up its data
 
-	mu     sync.Mutex
+	mu     syncutil.LongMutex
 	log    replica.Machine
 	link   *inboundLink   // the latest link, which may have closed
 	mirror *mirror.Mirror // owned by the applier while applying is set

@@ -19,6 +19,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
+// tickInterval is the time between calls to Manager.Tick.
+const tickInterval = 100 * time.Millisecond
+
 // unreachableTicks is the number of ticks without a response after which a replica is reported as unusable. It is long
 // enough that a crashed node is marked down first.
 const unreachableTicks = 50
@@ -111,7 +114,8 @@ func (r *remoteReplica) checkHealth() primary.Health {
 	if l := r.link.Load(); l != nil {
 		received, outstanding := l.ackedBytes()
 		silent, r.lastAcked = outstanding && received == r.lastAcked, received
-		health.Unresponsive = l.checkLiveness(health.Suspected || l.sock.Retransmitting())
+		diskTicks := int(mgr.diskDelay() / tickInterval)
+		health.Unresponsive = l.checkLiveness(health.Suspected || l.sock.Retransmitting(), diskTicks)
 		// TCP backs off to two minutes between retransmissions, so it is faster to close the link and redial.
 		if l.sock.Unreachable() {
 			l.fail(primary.ErrUnresponsive)

@@ -110,10 +110,14 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			withoutShards(st, 2, topology.Down)
 			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone, st.Nodes[1].Restarting = "x", "y", "x", true
 		}, []string{"a is down. All data", "Restart a.", "so that b could shut down"}, "cluster remove"},
+		"a quorum is reachable, but has no leader yet": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			st.Quorum, st.Missing = false, &control.MissingStatus{Electing: true}
+		}, []string{"a leader election is in progress"}, "Recover"},
 		"a node has stopped because of its disk": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Down)
 			st.Nodes[0].BadDisk = true
-		}, []string{"a has given up its shards, because its disk is full or failing."}, "stopped responding"},
+		}, []string{"a has given up its shards, because its disk is full, failing or hung."}, "stopped responding"},
 		"the only node for a replica is waiting for its disk": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Down)
 			withoutShards(st, 2, topology.Leaving)

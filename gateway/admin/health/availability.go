@@ -37,6 +37,10 @@ func checkQuorum(c *Cluster) *Finding {
 			m.Newest.RecoverCommand() + "`, because " + m.Newest.Name + " has the catalog. That keeps the data of " +
 			"every running node."
 		return f
+	case m.Electing:
+		f.Detail = "It is not serving any keys. Enough nodes are reachable, so a leader election is in progress or " +
+			"the machines are overloaded. Slow disks prolong an election."
+		return f
 	case missing != "":
 		f.Detail = lostCatalog + "It will not serve any keys until enough of these nodes return: " + missing + ". " +
 			startAdvice(st)
@@ -156,7 +160,7 @@ func checkDisks(c *Cluster) *Finding {
 	for _, n := range selectNodes(c.Status, stoppedForDisk) {
 		name := DisplayName(n)
 		f := &Finding{Name: "disk_full", Level: Critical,
-			Summary: name + " has given up its shards, because its disk is full or failing.",
+			Summary: name + " has given up its shards, because its disk is full, failing or hung.",
 			Detail: "Free up space on the disk of " + name + " or repair it. The node then rejoins by itself, if its " +
 				"process is still running. Remove it only if the disk must be replaced."}
 		if c.Status.Quorum {

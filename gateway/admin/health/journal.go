@@ -114,9 +114,9 @@ func describeChange(before, after *topology.Member) string {
 	case before.State == after.State:
 		return ""
 	case after.State == topology.Down && after.BadDisk:
-		return "stopped because its disk is full or failing"
+		return "stopped because its disk is full, failing or hung"
 	case after.BadDisk:
-		return "began to give up its shards because its disk is full or failing"
+		return "began to give up its shards because its disk is full, failing or hung"
 	case after.State == topology.Down && after.Restarting:
 		return "stopped"
 	case after.State == topology.Down:

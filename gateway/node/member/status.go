@@ -42,6 +42,7 @@ func addMissing(st *control.ClusterStatus, missing cluster.Missing) {
 	st.Missing = &control.MissingStatus{
 		Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys, Rejection: missing.Rejection,
 		Refusal: missing.Refusal, Stale: missing.Stale, WithoutCatalog: missing.WithoutCatalog,
+		Electing: missing.Electing,
 	}
 	if n := missing.Newest; n != nil {
 		st.Missing.Newest = &control.Survivor{Name: n.Name, Host: n.Addr, ClientPort: n.ClientPort}

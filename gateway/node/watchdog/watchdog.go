@@ -57,7 +57,11 @@ func New(shards *shardtable.Table, c *clock.Clock, settings *config.Store, log *
 
 // Start starts watching the shards and the given event loops. replication may be nil. The watchdog has its own
 // goroutine, because an actor that runs the messages of shards can be blocked together with them.
-func (w *Watchdog) Start(clients, replication Loops) { go w.run(clients, replication) }
+//
+// A stall does not time out while shared reports that the other nodes have its cause too.
+func (w *Watchdog) Start(clients, replication Loops, shared func() bool) {
+	go w.run(clients, replication, shared)
+}
 
 // Stall returns the latest finding. It is the zero value while the node is making progress. It may be called from any
 // goroutine.
@@ -71,14 +75,14 @@ func (w *Watchdog) Stall() cluster.Stall {
 // Stop stops the watchdog. It does not wait, because a probe may be running on a blocked shard.
 func (w *Watchdog) Stop() { close(w.stop) }
 
-func (w *Watchdog) run(clients, replication Loops) {
+func (w *Watchdog) run(clients, replication Loops, shared func() bool) {
 	ticker := w.clock.NewSharedTicker(probeInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
 			w.probeAll(clients, replication)
-			w.publish()
+			w.publish(shared())
 		case <-w.stop:
 			return
 		}
@@ -122,10 +126,10 @@ func (w *Watchdog) probe(name string, post eventloop.PostFunc) {
 }
 
 // publish exposes the result of this tick to /ready, the heartbeats and the log.
-func (w *Watchdog) publish() {
+func (w *Watchdog) publish(shared bool) {
 	timeout, _ := strconv.Atoi(w.settings.Value("stall-timeout")) // Config validation only accepts integers.
 	var stall cluster.Stall
-	if timedOut := timeout > 0 && w.waited >= timeout; timedOut || w.waited >= stallWarningIntervals {
+	if timedOut := timeout > 0 && w.waited >= timeout && !shared; timedOut || w.waited >= stallWarningIntervals {
 		description := fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited)
 		stall = cluster.Stall{Description: description, TimedOut: timedOut}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
@@ -55,7 +56,7 @@ type Log struct {
 	holds         []*Hold
 
 	// flushMu is held while readers consume records, and is acquired before mu.
-	flushMu sync.Mutex
+	flushMu syncutil.LongMutex
 	flushed atomic.Uint64 // the position up to which records have been flushed to the readers
 	relay   atomic.Int32  // whether the holder of flushMu flushes for other event loops too; see flushOrRelay
 

@@ -31,7 +31,7 @@ type Stats struct {
 	Failures     int           // number of rounds that have failed since the last successful one
 	Bytes        int64         // total size of the checkpoints
 	Keys         int           // number of keys in the checkpoints of the node's own shards
-	SyncDuration time.Duration // duration of the last log sync
+	SyncDuration time.Duration // duration of the last sync of the journal, or of the current one if that is longer
 }
 
 // Stats returns the current statistics.
@@ -39,7 +39,7 @@ func (s *Store) Stats() Stats {
 	s.checkpoints.mu.Lock()
 	defer s.checkpoints.mu.Unlock()
 	st := s.checkpoints.stats
-	st.SyncDuration = time.Duration(s.syncer.lastDuration.Load())
+	st.SyncDuration = s.syncer.timer.latest()
 	return st
 }
 

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -32,8 +32,8 @@ type conditionFile struct {
 	// coversUnsynced is set while invariant 1 lets the store acknowledge writes that it has not synced.
 	coversUnsynced atomic.Bool
 
-	mu        sync.Mutex // acquired before syncer.syncMu
-	text      string     // "" if there is no file
+	mu        syncutil.LongMutex // acquired before syncer.syncMu
+	text      string             // "" if there is no file
 	condition topology.StoreCondition
 	admitted  bool // set from Admit until Close
 	failing   bool // the last update has failed

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -82,10 +82,11 @@ type Store struct {
 	syncer      syncer
 	checkpoints checkpointState
 	condition   conditionFile
+	writeTimer  delayTimer    // measures the disk operations under mu
 	bounds      journalBounds // guarded by syncer.syncMu
 
-	mu       sync.Mutex
-	segments []segment // the last one is being written
+	mu       syncutil.LongMutex // held during writes
+	segments []segment          // the last one is being written
 	file     vfs.File
 	reserved int64  // size up to which the last segment is preallocated
 	end      uint64 // offset up to which the journal has been written
@@ -171,6 +172,8 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 
 // startSegment starts a new segment. The caller must hold s.mu if s is already shared.
 func (s *Store) startSegment() error {
+	s.writeTimer.begin()
+	defer s.writeTimer.end()
 	next := segment{start: s.end}
 	f, err := s.opts.FS.Create(next.name())
 	if err != nil {
@@ -202,6 +205,8 @@ func (s *Store) reserve() {
 	}
 	var err error
 	if !hasSpace {
+		s.writeTimer.begin()
+		defer s.writeTimer.end()
 		if err = s.file.Reserve(reserveBytes); err == nil {
 			s.reserved, s.doubtsSpace = last.size+reserveBytes, false
 		}
@@ -285,8 +290,7 @@ func (s *Store) write(entries ...Entry) error {
 			position = e.Position
 		}
 	}
-	_, err := s.file.Write(s.buf)
-	if err != nil {
+	if err := s.writeTimed(s.buf); err != nil {
 		return err
 	}
 	for i := range entries {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -17,7 +18,7 @@ const syncInterval = time.Second
 type syncer struct {
 	durable         atomic.Uint64 // offset up to which the journal is durable
 	durablePosition atomic.Uint64 // position of the node's own log at that offset
-	lastDuration    atomic.Int64  // in nanoseconds; 0 if the last sync had nothing to do
+	timer           delayTimer
 	wakeCh          chan struct{} // signals that there is work to do
 	quit            chan struct{} // closed to stop the syncer
 	done            chan struct{} // closed once the syncer has stopped
@@ -28,7 +29,7 @@ type syncer struct {
 	durableAtFailure uint64 // the durable offset when state last left stateHealthy
 	abort            func() // cancels the checkpoint in progress; may be nil
 	waiters          []syncWaiter
-	syncMu           sync.Mutex // held during a sync
+	syncMu           syncutil.LongMutex // held during a sync
 }
 
 // syncState says whether a successful sync can be trusted. After a failed sync, the operating system may have dropped
@@ -155,7 +156,7 @@ func (sy *syncer) restoreRetired(retired []vfs.File) {
 // Sync makes everything written so far durable, and commits the log up to that point. It commits nothing until the
 // store has recovered from a failed sync.
 func (s *Store) Sync() error {
-	sy := &s.syncer
+	sy, wanted := &s.syncer, s.Offset() // Another sync may cover that offset while this one waits for its turn.
 	sy.syncMu.Lock()
 	defer sy.syncMu.Unlock()
 	s.mu.Lock()
@@ -174,11 +175,11 @@ func (s *Store) Sync() error {
 	}
 	// The bounds are rewritten about once per segment, because extendBounds does nothing once they reach into the last.
 	defer s.extendBounds(last.start)
-	if end == sy.durable.Load() && len(retired) == 0 {
-		sy.lastDuration.Store(0)
+	if wanted <= sy.durable.Load() && len(retired) == 0 {
 		return nil
 	}
-	defer func(start time.Time) { sy.lastDuration.Store(int64(time.Since(start))) }(time.Now())
+	sy.timer.begin()
+	defer sy.timer.end()
 	if err := s.syncFiles(retired, file); err != nil {
 		sy.restoreRetired(retired)
 		return err
