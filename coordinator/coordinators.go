@@ -28,6 +28,7 @@ type Coordinators struct {
 	handoffs handoffQueue
 
 	instancePool sync.Pool // of *instance
+	slowCalls    slowCalls
 }
 
 // Submit starts a saga for a call. The call must own its memory (see Call.Clone) and have Post set. Submit calls done

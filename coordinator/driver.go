@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"sync"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/batch"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -141,6 +143,57 @@ func (inst *instance) Escalate() {
 	if done == nil {
 		done = func() { driver.Post(func() { driver.Done(ticket, call.Out.Buf) }) }
 	}
-	restarted := &instance{coords: inst.coords, id: inst.coords.env.NewID(call.Now), call: call, done: done}
-	inst.coords.start(restarted)
+	cs := inst.coords
+	restarted := &instance{coords: cs, id: cs.env.NewID(call.Now), call: call, done: func() {
+		done()
+		if next := cs.slowCalls.finish(driver); next != nil {
+			cs.startUnlessFenced(next)
+		}
+	}}
+	if cs.slowCalls.add(driver, restarted) {
+		cs.start(restarted)
+	}
+}
+
+// startUnlessFenced starts a call that has waited, during which the node may have lost its lease.
+func (cs *Coordinators) startUnlessFenced(inst *instance) {
+	if fenced := cs.env.Liveness.Fenced; fenced != nil && fenced() {
+		inst.call.Out.Error(saga.ErrDown)
+		inst.done()
+		return
+	}
+	cs.start(inst)
+}
+
+// slowCalls runs the escalated calls of each client one at a time, so that a pipeline takes the memory and the
+// processor of only one. A call holds no locks while it waits, and the client's limit on calls in flight bounds its
+// queue.
+type slowCalls struct {
+	mu      sync.Mutex
+	waiting map[Driver][]*instance // has an entry for each client with a running call
+}
+
+// add reports whether a call may start now, and queues it otherwise.
+func (s *slowCalls) add(client Driver, inst *instance) (mayStart bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	queue, isRunning := s.waiting[client]
+	if isRunning {
+		queue = append(queue, inst)
+	}
+	s.waiting[client] = queue
+	return !isRunning
+}
+
+// finish ends a client's running call, and returns the one that must start next, if any.
+func (s *slowCalls) finish(client Driver) (next *instance) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	queue := s.waiting[client]
+	if len(queue) == 0 {
+		delete(s.waiting, client)
+		return nil
+	}
+	next, queue[0], s.waiting[client] = queue[0], nil, queue[1:]
+	return next
 }

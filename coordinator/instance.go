@@ -3,6 +3,7 @@ package coordinator
 import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/txn"
@@ -183,7 +184,7 @@ func (inst *instance) Reply(out *reply.Writer, deferred []func()) {
 		return
 	}
 	if b := inst.blocked; b == nil {
-		inst.call.Out.Buf = append(inst.call.Out.Buf, out.Buf...)
+		inst.call.Out.Buf = bulk.Append(inst.call.Out.Buf, out.Buf)
 		inst.call.Out.Errs += out.Errs
 		if out.Proto != 0 { // A HELLO in a transaction may have changed the protocol.
 			inst.call.Out.Proto = out.Proto

@@ -42,7 +42,8 @@ func New(env *saga.Env, rt Runtime) *Coordinators {
 	cs := &Coordinators{
 		env: env, runtime: rt,
 		live: map[engine.SagaID]*instance{}, waiters: map[engine.SagaID]*engine.Waiter{},
-		expected: map[engine.SagaID][]*engine.SagaResponse{},
+		expected:  map[engine.SagaID][]*engine.SagaResponse{},
+		slowCalls: slowCalls{waiting: map[Driver][]*instance{}},
 	}
 	cs.dispatcher = dispatcher.New(dispatchHost{rt, cs})
 	return cs

@@ -4,8 +4,10 @@ import (
 	"fmt"
 
 	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/troupedb/troupe/actors/mailbox"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -32,13 +34,42 @@ type shardActor struct{ handle *Handle }
 // Receive implements actor.Actor.
 func (s *shardActor) Receive(ctx actor.Context) {
 	e := s.handle.lockedEngine()
+	accepted := true
 	switch m := ctx.Message().(type) {
 	case *engine.Request:
-		e.HandleMessage(m)
+		accepted = e.HandleMessage(m)
+	case *GuardedRequest:
+		accepted = m.handle(e)
 	case *engine.Task:
-		e.HandleTask(m)
+		if accepted = !e.TooSlowHere(m); accepted {
+			e.HandleTask(m)
+		}
 	case Message:
 		e.Run(m.apply)
 	}
+	if !accepted {
+		s.handle.markSlow()
+		s.handle.mailbox.Postpone(ctx.Message())
+	}
 	e.FlushEffects()
+}
+
+// scheduler implements engine.Scheduler.
+type scheduler struct {
+	*timeslice.Timer
+	handle *Handle
+}
+
+func (s *scheduler) OnOwnGoroutine() bool { return s.handle.mailbox.Draining() }
+
+func (s *scheduler) MarkSlow() { s.handle.markSlow() }
+
+func (s *scheduler) ResumeLater() {
+	s.handle.markSlow()
+	s.handle.mailbox.PostSlow(operation((*engine.Engine).Resume))
+}
+
+// LimitWork makes the shard keep slow work off the goroutines of its callers. It must precede the first command.
+func (h *Handle) LimitWork(timer *timeslice.Timer) {
+	h.engine.SetScheduler(&scheduler{timer, h})
 }

@@ -33,6 +33,7 @@ type Handle struct {
 	vacant        atomic.Bool           // the result of engine.Engine.Vacant at the last tick
 
 	busy        atomic.Uint64               // the bits of the float64 that Busy returns
+	slowSamples atomic.Int32                // the idle samples until IsSlow is false
 	splitPoints atomic.Pointer[SplitPoints] // nil until the first measurement
 	measuring   atomic.Bool                 // a measurement is waiting for the shard
 }
@@ -55,6 +56,9 @@ func (h *Handle) Stats() *engine.Stats { return &h.engine.Stats }
 // Panics returns the number of panics from which the actor has recovered.
 func (h *Handle) Panics() uint64 { return h.mailbox.Panics() }
 
+// Progress returns a number that grows while the shard works through a long queue.
+func (h *Handle) Progress() uint64 { return h.mailbox.Drained() }
+
 // QueueLen returns the number of messages that are waiting in the shard's mailbox.
 func (h *Handle) QueueLen() int { return h.mailbox.UserMessageCount() }
 
@@ -63,6 +67,9 @@ func (h *Handle) SendRequest(r *engine.Request) {
 	r.Scratch = nil
 	h.root.Send(h.pid, r)
 }
+
+// SendGuarded is like SendRequest for a GuardedRequest.
+func (h *Handle) SendGuarded(m *GuardedRequest) { h.root.Send(h.pid, m) }
 
 // SendTask posts a saga task to the shard, which takes ownership of it; see engine.Task.CloneForSend.
 func (h *Handle) SendTask(t *engine.Task) { h.root.Send(h.pid, t) }
@@ -105,9 +112,14 @@ func (h *Handle) call(op operation) {
 }
 
 // TryTask runs a saga task on the calling goroutine and reports whether it did. It does nothing if the shard is still
-// busy after TryLockWait. A panic is escalated to the shard's supervisor.
+// busy after TryLockWait, or if the task is too large. A panic is escalated to the shard's supervisor.
 func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 	if !h.TryLockWait() {
+		return false
+	}
+	if h.engine.TooSlowHere(t) {
+		h.markSlow()
+		h.mailbox.Unlock()
 		return false
 	}
 	ran = true // the task counts as run even if it panics

@@ -35,7 +35,8 @@ type InlineTxn struct {
 	held      []heldShard
 	position  []uint16 // for each shard, one more than its index in held, or 0
 	scratch   engine.Ctx
-	busyShard int // see BusyShard
+	busyShard int   // see BusyShard
+	stored    int64 // see Stored
 
 	replyPosition uint64        // the log position that the reply depends on; see reply.Writer.WaitForPosition
 	events        engine.Events // keyspace events, published in order once the changes are logged
@@ -63,7 +64,7 @@ func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
 	if all := t.list.All(); len(all) != len(t.shards) {
 		t.shards, t.position = all, make([]uint16, len(all))
 	}
-	t.writes, t.replyPosition, t.events = writes, 0, t.events[:0]
+	t.writes, t.stored, t.replyPosition, t.events = writes, 0, 0, t.events[:0]
 	shards.Each(func(i int) { t.shards[i].prefetchForLock() })
 	for w, word := range shards {
 		for ; word != 0; word &= word - 1 {
@@ -210,18 +211,27 @@ func (t *InlineTxn) Step(shard int, r *engine.Request) (ran bool) {
 	if r.Key > 0 && e.MustWait(r.DB, r.Args[r.Key], r.Now, !t.writes) && !t.hasGrant(e, r.DB, r.Args[r.Key]) {
 		return false
 	}
-	var journal *keyspace.Journal
-	if t.writes {
-		journal = t.held[t.position[shard]-1].journal
-	}
 	r.Scratch = &t.scratch
-	e.Step(r, journal)
+	before := e.KS.Arena.Footprint()
+	e.Step(r, t.journal(shard))
+	t.stored += max(e.KS.Arena.Footprint()-before, 0)
 	if e.Abandoned() {
 		return false
 	}
 	t.collectEffects(e, r.Out)
 	return true
 }
+
+// journal returns the transaction's journal for a shard, or nil if it only reads.
+func (t *InlineTxn) journal(shard int) *keyspace.Journal {
+	if !t.writes {
+		return nil
+	}
+	return t.held[t.position[shard]-1].journal
+}
+
+// Stored returns the number of bytes that the steps have added to the data, which Commit has to log.
+func (t *InlineTxn) Stored() int64 { return t.stored }
 
 // StepEach runs a read-only command on each of several keys of a shard; see engine.Engine.StepEach. It returns false,
 // without any effect, if a saga has locked one of the keys.
@@ -231,7 +241,7 @@ func (t *InlineTxn) StepEach(shard int, r *engine.Request, names argbuf.Packed) 
 		return false
 	}
 	r.Scratch = &t.scratch
-	e.StepEach(r, names, nil)
+	e.StepEach(r, names, t.journal(shard))
 	t.collectEffects(e, r.Out)
 	return true
 }
@@ -299,7 +309,11 @@ func (t *InlineTxn) ServeBlockedOn(shard int, now func() int64) {
 // Rollback undoes the transaction's changes and discards their keyspace events.
 func (t *InlineTxn) Rollback() {
 	for _, s := range t.held {
+		changed := !s.journal.Empty()
 		s.engine.KS.Rollback(s.journal)
+		if l := s.engine.Changelog(); l != nil && changed {
+			l.DiscardChanges()
+		}
 		t.events = s.engine.DrainEvents(t.events[:0])
 	}
 }

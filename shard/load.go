@@ -17,8 +17,19 @@ func (h *Handle) SampleBusy() {
 	sample, mean := 0.0, h.Busy()
 	if h.mailbox.Locked() {
 		sample = 1
+	} else if h.IsSlow() {
+		h.slowSamples.Add(-1)
 	}
 	h.busy.Store(math.Float64bits(mean + (sample-mean)/busySamples))
+}
+
+// IsSlow reports whether the shard has had work that was too slow for an event loop, and has not been idle for about a
+// second since. It needs no lock.
+func (h *Handle) IsSlow() bool { return h.slowSamples.Load() > 0 }
+
+func (h *Handle) markSlow() {
+	const idleSamples = 10
+	h.slowSamples.Store(idleSamples)
 }
 
 // Busy estimates the fraction of a core that the shard uses, as the share of the time for which its lock is held. It is

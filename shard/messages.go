@@ -21,13 +21,14 @@ type GuardedRequest struct {
 	Guard   func() bool
 }
 
-func (m *GuardedRequest) apply(e *engine.Engine) {
+// handle is like engine.Engine.HandleMessage.
+func (m *GuardedRequest) handle(e *engine.Engine) (accepted bool) {
 	if !m.Guard() {
 		m.Request.Refused = true
 		m.Request.Done()
-		return
+		return true
 	}
-	e.HandleMessage(&m.Request)
+	return e.HandleMessage(&m.Request)
 }
 
 // DeclineOffer unlocks the key that was granted to a blocked call's saga, because its coordinator cannot be reached or

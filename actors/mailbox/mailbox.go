@@ -2,6 +2,7 @@ package mailbox
 
 import (
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,7 +54,9 @@ type Mailbox struct {
 	invoker    actor.MessageInvoker
 	dispatcher actor.Dispatcher
 	panics     atomic.Uint64
-	parallel   bool // another goroutine can release the lock while the caller spins
+	drained    atomic.Uint64 // see Drained
+	draining   bool          // see Draining
+	parallel   bool          // another goroutine can release the lock while the caller spins
 }
 
 // New returns an idle mailbox.
@@ -90,6 +93,28 @@ func (m *Mailbox) PostUserMessage(message any) {
 	m.mu.Unlock()
 	m.schedule()
 }
+
+// slowMessage wraps a user message that only drain may process, because the caller of Unlock may be an event loop.
+type slowMessage struct{ message any }
+
+// PostSlow posts a message that is processed only while Draining is true.
+func (m *Mailbox) PostSlow(message any) { m.PostUserMessage(slowMessage{message}) }
+
+// Postpone is like PostSlow for the message that the actor is processing, which keeps its place at the head of the
+// queue. The caller must hold the mailbox lock.
+func (m *Mailbox) Postpone(message any) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.user = slices.Insert(m.user, 0, any(slowMessage{message}))
+	m.pending.Add(1)
+}
+
+// Draining reports whether the actor is running on a goroutine of its own, instead of that of a caller. The caller must
+// hold the mailbox lock.
+func (m *Mailbox) Draining() bool { return m.draining }
+
+// Drained returns the number of messages that the actor has processed on a goroutine of its own.
+func (m *Mailbox) Drained() uint64 { return m.drained.Load() }
 
 // PostSystemMessage implements actor.Mailbox.
 func (m *Mailbox) PostSystemMessage(message any) {
@@ -185,12 +210,15 @@ func (m *Mailbox) Unlock() {
 	}
 }
 
-// nextUser dequeues the next user message. ok is false if there is none, if the actor is suspended, or if a system
-// message is waiting. System messages take priority, and only drain processes them.
+// nextUser dequeues the next user message. ok is false if there is none, if it is slow, if the actor is suspended, or
+// if a system message is waiting. System messages take priority, and only drain processes them.
 func (m *Mailbox) nextUser() (message any, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.system) > 0 || len(m.user) == 0 || m.suspended.Load() {
+		return nil, false
+	}
+	if _, isSlow := m.user[0].(slowMessage); isSlow {
 		return nil, false
 	}
 	message, m.user = m.user[0], m.user[1:]
@@ -241,6 +269,7 @@ func (m *Mailbox) schedule() {
 
 // drain processes queued messages and then releases the mailbox lock, which must be held on entry.
 func (m *Mailbox) drain() {
+	m.draining = true
 	for n := 0; ; n++ {
 		message, system, ok := m.next()
 		if !ok {
@@ -251,10 +280,12 @@ func (m *Mailbox) drain() {
 		} else {
 			m.Invoke(message)
 		}
+		m.drained.Add(1)
 		if n%throughput == throughput-1 {
 			runtime.Gosched()
 		}
 	}
+	m.draining = false
 	m.state.Store(unlocked)
 	m.schedule() // A message may have been posted since the queue was found empty.
 }
@@ -270,6 +301,9 @@ func (m *Mailbox) next() (message any, system, ok bool) {
 		system = true
 	case len(m.user) > 0 && !m.suspended.Load():
 		message, m.user = m.user[0], m.user[1:]
+		if slow, isSlow := message.(slowMessage); isSlow {
+			message = slow.message
+		}
 	default:
 		return nil, false, false
 	}

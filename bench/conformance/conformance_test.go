@@ -120,7 +120,9 @@ func TestTargetWithSlicedExecution(t *testing.T) {
 	c.troupe.Env = append([]string{"TROUPE_TEST_SLICES=2"}, c.troupe.Env...)
 	c.troupe.Args = []string{"--io-threads", "1"}
 	c.includes = func(group string) bool {
-		sliced := []string{"set", "zset", "geo", "keyspace", "list", "hash", "bitmap", "string", "vectorset"}
+		sliced := []string{
+			"set", "zset", "geo", "keyspace", "list", "hash", "bitmap", "string", "vectorset", "stream", "tx",
+		}
 		return slices.Contains(sliced, group)
 	}
 	Run(t, c.targets(t, c.servers), c.files(t))

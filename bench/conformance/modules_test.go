@@ -51,7 +51,7 @@ func TestLongJSONReads(t *testing.T) {
 	repeatedKey := "JSON.MGET " + strings.Repeat("k ", items) + "$..none"
 	for line, want := range map[string]string{
 		repeatedKey:                fmt.Sprintf("*%d\r\n", items) + strings.Repeat(bulk("[]"), items),
-		longPath:                   "-ERR the path is too long for this many keys\r\n",
+		longPath:                   "-ERR the path is too long for this many keys; nothing was done\r\n",
 		"JSON.GET k":               bulk(document),
 		"JSON.GET k $":             bulk("[" + document + "]"),
 		"JSON.GET k $[*]":          bulk(document),

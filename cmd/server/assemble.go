@@ -109,6 +109,7 @@ func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error
 	env.Dial = coordinator.Dial(cfg.Network)
 	if size := cfg.Test.SliceSize; size != 0 {
 		env.Chunks = saga.ChunkLimits{MaxInline: 1, PerStep: size, MaxInlineBytes: 64, BytesPerStep: 64 * size}
+		env.Shards.Timer.CountReads()
 	}
 	n.sagas, err = coordinator.NewCoordinators(n.Coordinator.System, env)
 	return err

@@ -79,7 +79,7 @@ type TestHooks struct {
 	// replica. With a delay of 0, changes commit immediately.
 	CommitDelay *time.Duration
 	// SliceSize, if not 0, moves every command that handles more than one element off its event loop, and makes it
-	// process SliceSize elements per step. 64 bytes of a string count as one element.
+	// process SliceSize elements per step. 64 bytes of a string count as one element. Time slices end early too.
 	SliceSize int
 	// MoveCommitter stands in for the catalog when shard moves end. It is for nodes without a Cluster, whose topology
 	// comes from calls to Node.ApplyTopology.

@@ -212,10 +212,11 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 		for _, args := range [][]any{
 			{"SETRANGE", "pad", 3 << 30, "v"}, {"SETBIT", "pad", 24 << 30, 1},
 			{"BITFIELD", "pad", "SET", "u8", 24 << 30, 1},
-			{"EVAL", "return redis.call('SETBIT', KEYS[1], ARGV[1], 1)", 2, keys[0], keys[1], 24 << 30},
 		} {
 			wantError(t, c, reply.ErrOOM, args...)
 		}
+		wantError(t, c, reply.ErrCallMemory,
+			"EVAL", "return redis.call('SETBIT', KEYS[1], ARGV[1], 1)", 2, keys[0], keys[1], 24<<30)
 		expect(t, c, "100001", "EVAL", "return redis.call('SETRANGE', KEYS[1], 100000, 'v')", 2, keys[0], keys[1])
 		expect(t, c, "1", "DEL", keys[0])
 		wantError(t, c, "ERR too many elements", repeated([]any{"ZUNION", 1000}, 1000, "zset")...)

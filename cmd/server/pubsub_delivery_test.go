@@ -90,7 +90,7 @@ func TestMessagesOfAScriptAreLimited(t *testing.T) {
 	c := newPubsubCluster(t, 1, 1, false).clients[0]
 	expect(t, c, "OK", "CONFIG", "SET", "proto-max-reply-len", "2mb")
 	got := do(t, c, "EVAL", "for i = 1, 100 do redis.call('PUBLISH', 'ch', string.rep('x', 1e5)) end", 0)
-	if !strings.Contains(got, "this message was not published") {
+	if !strings.Contains(got, "(proto-max-reply-len); nothing was done") {
 		t.Errorf("got %q", got)
 	}
 }

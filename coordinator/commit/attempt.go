@@ -17,6 +17,8 @@ type Env interface {
 	UnixMilli() int64
 	// Fenced reports whether the node has no lease, in which case its shards may have been failed over.
 	Fenced() bool
+	// IsSlow reports whether a shard of this node has recently run an expensive call.
+	IsSlow(shard int) bool
 }
 
 // Config describes an attempt.
@@ -48,14 +50,15 @@ type Attempt struct {
 	topo  *topology.Topology // the topology with which all of the attempt's requests are routed
 	began int64              // by Env.Elapsed
 
-	state   state
-	id      txn.ID // zero unless the shards are asked to vote
-	home    home
-	writes  bool       // The attempt has changed data, or its caller expects it to.
-	wounded bool       // An older saga is waiting for one of the attempt's locks.
-	cause   Cause      // why the attempt has aborted
-	outcome ActionKind // the outcome that has been reported, or Wait
-	last    ActionKind // the action with which the attempt has ended
+	state      state
+	id         txn.ID // zero unless the shards are asked to vote
+	home       home
+	writes     bool       // The attempt has changed data, or its caller expects it to.
+	wounded    bool       // An older saga is waiting for one of the attempt's locks.
+	cause      Cause      // why the attempt has aborted
+	limitReply []byte     // see LimitReply
+	outcome    ActionKind // the outcome that has been reported, or Wait
+	last       ActionKind // the action with which the attempt has ended
 
 	recipient int    // the index in nodes of the latest request's recipient, or toHome
 	errs      uint64 // the number of error replies in the latest round
@@ -75,6 +78,9 @@ func (a *Attempt) Topology() *topology.Topology { return a.topo }
 
 // ID returns the attempt's transaction ID, which is zero unless it has asked for votes.
 func (a *Attempt) ID() txn.ID { return a.id }
+
+// LimitReply returns the content of the engine.ResponseTooLarge that has aborted the attempt.
+func (a *Attempt) LimitReply() []byte { return a.limitReply }
 
 // Nodes returns the number of nodes whose shards have been enlisted.
 func (a *Attempt) Nodes() int { return len(a.nodes) }
@@ -308,6 +314,7 @@ func (a *Attempt) handleRoundResponse(n *node, resp *engine.SagaResponse) {
 	case engine.ResponseFailed:
 		a.Abort(StepFailed)
 	case engine.ResponseTooLarge:
+		a.limitReply = append(a.limitReply[:0], resp.Out...)
 		a.Abort(TooLarge)
 	case engine.ResponseRejected:
 		a.Abort(NotReady)

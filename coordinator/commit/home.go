@@ -64,17 +64,17 @@ func (a *Attempt) askNextHome() {
 }
 
 // nextHomeCandidate returns the next shard to try as the home. This node's shards come first, because they cost no
-// round trip. Their order is fixed, so that a participant usually has to deal with only one home per node. The
-// attempt's remote shards follow, for a node that has no usable shard.
+// round trip. Their order is fixed, so that a participant usually has to deal with only one home per node, except
+// that the slow ones come last. The attempt's remote shards follow, for a node that has no usable shard.
 func (a *Attempt) nextHomeCandidate() (shard int, ok bool) {
-	for count := len(a.topo.Assignments); a.home.candidates < count+len(a.participants); {
+	for count := len(a.topo.Assignments); a.home.candidates < 2*count+len(a.participants); {
 		i := a.home.candidates
 		a.home.candidates++
-		if i < count && a.topo.IsLocal(i) {
-			return i, true
+		if i < 2*count && a.topo.IsLocal(i%count) && a.cfg.Env.IsSlow(i%count) == (i >= count) {
+			return i % count, true
 		}
-		if i >= count && !a.topo.IsLocal(a.participants[i-count].Shard) {
-			return a.participants[i-count].Shard, true
+		if i >= 2*count && !a.topo.IsLocal(a.participants[i-2*count].Shard) {
+			return a.participants[i-2*count].Shard, true
 		}
 	}
 	return 0, false

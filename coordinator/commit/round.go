@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/txn"
 )
@@ -148,7 +149,7 @@ func (a *Attempt) indexReplies() {
 // saveReplies copies the replies out of a node's response.
 func (a *Attempt) saveReplies(n *node, resp *engine.SagaResponse) {
 	from, first := len(a.replies), len(a.ends)
-	a.replies, a.ends, a.errs = append(a.replies, resp.Out...), append(a.ends, resp.Ends...), a.errs+resp.Errs
+	a.replies, a.ends, a.errs = bulk.Append(a.replies, resp.Out), append(a.ends, resp.Ends...), a.errs+resp.Errs
 	n.out, n.ends = slices.Clip(a.replies[from:]), slices.Clip(a.ends[first:])
 }
 

@@ -2,7 +2,10 @@ package dispatch
 
 import (
 	"slices"
+	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/timeslice"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/txn"
@@ -20,18 +23,28 @@ type Round struct {
 	voters       txn.ShardSet     // see engine.Task.Voters
 	participants []txn.ShardEpoch // scratch
 
-	response engine.SagaResponse
-	offsets  []replyOffset     // the size of the response after each task was dispatched
-	budget   reply.Budget      // the remaining size budget for the round's replies
-	result   engine.TaskResult // the worst result so far
-	waiting  int               // the number of tasks that did not finish immediately
+	response   engine.SagaResponse
+	offsets    []replyOffset     // the size of the response after each task was dispatched
+	budget     reply.Budget      // the remaining size budget for the round's replies
+	result     engine.TaskResult // the worst result so far
+	limitError reply.Error       // see engine.Outcome.LimitError
+	waiting    int               // the number of tasks that did not finish immediately
+
+	isShared       bool            // The buffers of response must not be reused.
+	timeSlice      timeslice.Slice // see engine.Task.TimeSlice
+	lateReplyBytes atomic.Int64    // see engine.Task.LateReplyBytes
 }
 
 type replyOffset struct{ out, ends int }
 
 // begin starts the next round of an attempt.
 func (r *Round) begin(req *engine.SagaRequest) {
-	r.number, r.request = req.Round, req
+	r.number, r.request, r.timeSlice = req.Round, req, req.TimeSlice
+	r.lateReplyBytes.Store(0)
+	r.limitError = ""
+	if r.isShared {
+		r.isShared, r.response = false, engine.SagaResponse{}
+	}
 	r.offsets, r.budget, r.result, r.waiting = r.offsets[:0], reply.Budget{}, engine.Ran, 0
 	r.response = engine.SagaResponse{
 		Saga: req.Saga, Attempt: req.Attempt, Round: req.Round, Out: r.response.Out[:0], Ends: r.response.Ends[:0],
@@ -66,6 +79,7 @@ func (r *Round) Task(i int) *engine.Task {
 		Work: *w, Round: req.Round, Index: i, First: first,
 		Proto: req.Proto, ReadOnly: req.ReadOnly, DiscardReplies: req.DiscardReplies, Limits: req.Limits,
 		Txn: req.Txn, Voters: r.voters, SharesLog: req.SharesLog,
+		TimeSlice: r.timeSlice, LateReplyBytes: &r.lateReplyBytes,
 		Outcome: engine.Outcome{Out: r.response.Out, Ends: r.response.Ends, Budget: r.budget},
 	}
 	return &r.task
@@ -73,6 +87,7 @@ func (r *Round) Task(i int) *engine.Task {
 
 // Collect records the outcome of the latest Task. A task that is waiting must later be passed to Table.TaskDone.
 func (r *Round) Collect() {
+	r.timeSlice = r.task.TimeSlice
 	if t := &r.task; t.Result == engine.Waiting {
 		r.waiting++
 	} else {
@@ -84,6 +99,9 @@ func (r *Round) Collect() {
 
 func (r *Round) addResult(t *engine.Task) {
 	r.response.Errs += t.Errs
+	if t.LimitError != "" {
+		r.limitError = t.LimitError
+	}
 	r.response.Timing.Merge(t.Timing)
 	r.response.Wrote = r.response.Wrote || t.Wrote
 	if t.Result != engine.Ran && r.result != engine.Failed {
@@ -96,7 +114,7 @@ func (r *Round) complete(delayed []*engine.Task) *engine.SagaResponse {
 	for _, t := range delayed {
 		r.addResult(t)
 	}
-	if len(delayed) > 0 {
+	if len(delayed) > 0 && r.result == engine.Ran {
 		r.mergeReplies(delayed)
 	}
 	switch r.result {
@@ -105,7 +123,11 @@ func (r *Round) complete(delayed []*engine.Task) *engine.SagaResponse {
 	case engine.Failed:
 		r.response.Kind = engine.ResponseFailed
 	case engine.TooLarge:
-		r.response.Kind, r.response.Out, r.response.Ends = engine.ResponseTooLarge, nil, nil
+		var w reply.Writer
+		if r.limitError != "" {
+			w.Error(r.limitError)
+		}
+		r.response.Kind, r.response.Out, r.response.Ends = engine.ResponseTooLarge, w.Buf, nil
 	case engine.InDoubt:
 		r.response.Kind = engine.ResponseInDoubt
 	default:
@@ -116,17 +138,21 @@ func (r *Round) complete(delayed []*engine.Task) *engine.SagaResponse {
 
 // mergeReplies puts the replies of immediate and delayed tasks into task order.
 func (r *Round) mergeReplies(delayed []*engine.Task) {
+	if len(r.offsets) == 1 {
+		r.response.Out, r.response.Ends = delayed[0].Out, delayed[0].Ends
+		return
+	}
 	slices.SortFunc(delayed, func(a, b *engine.Task) int { return a.Index - b.Index })
 	size, count := len(r.response.Out), len(r.response.Ends)
 	for _, t := range delayed {
 		size, count = size+len(t.Out), count+len(t.Ends)
 	}
-	out, ends := slices.Grow([]byte(nil), size), slices.Grow([]int(nil), count)
+	out, ends := make([]byte, 0, size), slices.Grow([]int(nil), count)
 	add := func(from int, replies []byte, replyEnds []int) {
 		for _, end := range replyEnds {
 			ends = append(ends, len(out)+end-from)
 		}
-		out = append(out, replies...)
+		out = bulk.Append(out, replies)
 	}
 	var last replyOffset
 	for i, offset := range r.offsets {

@@ -157,7 +157,7 @@ func (t *Table) Return(req *engine.SagaRequest) {
 }
 
 // TaskDone handles a task of a Round that has finished after waiting, and retains it. If that completes the round, it
-// returns the response, which the caller owns.
+// returns the response, which stays valid and must not be modified.
 func (t *Table) TaskDone(task *engine.Task) *engine.SagaResponse {
 	a := t.find(task.Saga, task.Attempt)
 	if a == nil || a.round.number != task.Round || a.state != waiting && a.state != dispatching {
@@ -166,7 +166,9 @@ func (t *Table) TaskDone(task *engine.Task) *engine.SagaResponse {
 	a.delayed = append(a.delayed, task)
 	if a.state == waiting {
 		if resp := a.completeRound(); resp != nil {
-			return resp.Clone()
+			// The replies may be too large to copy, so the next round gets new buffers instead.
+			a.round.isShared = true
+			return new(*resp)
 		}
 	}
 	return nil
@@ -219,7 +221,7 @@ func (t *Table) add(saga engine.SagaID, number uint64) *attempt {
 // recycle keeps the memory of an attempt that has committed. An attempt that has aborted cannot be reused, because its
 // coordinator may still be reading the last response.
 func (t *Table) recycle(a *attempt) {
-	if len(t.free) < maxFreeAttempts && cap(a.round.response.Out) <= maxFreeBytes {
+	if len(t.free) < maxFreeAttempts && !a.round.isShared && cap(a.round.response.Out) <= maxFreeBytes {
 		*a = attempt{round: a.round.emptied()}
 		t.free = append(t.free, a)
 	}

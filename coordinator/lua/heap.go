@@ -89,9 +89,10 @@ type Heap struct {
 	// make runs irreproducible. A host that keeps objects for a later run must restore LastID after State.Reset.
 	LastID uint32
 
-	block   []byte // holds short strings; its unused capacity is where the next one goes
-	scratch []byte // the memory of the next Buffer
-	spares  spares
+	block      []byte // holds short strings; its unused capacity is where the next one goes
+	blockBytes int    // the size of all blocks that this run has allocated
+	scratch    []byte // the memory of the next Buffer
+	spares     spares
 }
 
 // object is the header of every table, function and coroutine.
@@ -103,9 +104,15 @@ type object struct {
 // reset starts the accounting of a new run.
 func (h *Heap) reset() {
 	h.reserve(0)
-	h.budget, h.steps = pollInterval, 0
+	h.budget, h.steps, h.blockBytes = pollInterval, 0, 0
 	h.live, h.allocated, h.threshold, h.buffered = 0, 0, min(unpooledBytes, h.limits.Memory), 0
 }
+
+// MemoryLimit returns Limits.Memory.
+func (h *Heap) MemoryLimit() int { return h.limits.Memory }
+
+// SetMemoryLimit changes Limits.Memory before a run.
+func (h *Heap) SetMemoryLimit(n int) { h.limits.Memory = n }
 
 // Work counts n steps.
 func (h *Heap) Work(n int) {

@@ -1,24 +1,33 @@
 package lua
 
+import (
+	"math"
+	"math/bits"
+)
+
 // measurement adds up the memory that a State can reach.
 type measurement struct {
 	heap    *Heap
 	number  uint32 // marks the objects that have been reached
 	bytes   int
 	pending []Value // objects that have been reached but not visited
-	// Strings and chunks have no room for a mark. The set of strings holds the address of each long string, and of each
-	// block of short strings.
-	strings   map[uintptr]struct{}
-	lastBlock uintptr
-	chunks    map[*Chunk]struct{}
-	lastChunk *Chunk
+	// Strings and chunks have no room for a mark. strings has the address of each long string, and of each range of
+	// blockSize bytes that holds short ones. The value has a bit for each granule of such a range that is in use.
+	strings map[uintptr]uint32
+	// spareBytes is the size of the other granules. They are alive only if their range is a block.
+	spareBytes int
+	chunks     map[*Chunk]struct{}
+	lastChunk  *Chunk
 }
 
 // Measure returns the number of bytes that can be reached from the stack, the globals and the given values.
-func (s *State) Measure(roots ...Value) int {
+func (s *State) Measure(roots ...Value) int { return s.measureWithBlocks(math.MaxInt, roots) }
+
+// measureWithBlocks is like Measure if at most blockBytes are in blocks of short strings.
+func (s *State) measureWithBlocks(blockBytes int, roots []Value) int {
 	s.measurements++
 	m := measurement{
-		heap: &s.Heap, number: s.measurements, strings: map[uintptr]struct{}{}, chunks: map[*Chunk]struct{}{},
+		heap: &s.Heap, number: s.measurements, strings: map[uintptr]uint32{}, chunks: map[*Chunk]struct{}{},
 	}
 	m.reachAll(roots)
 	m.reach(s.Globals.Value())
@@ -28,7 +37,7 @@ func (s *State) Measure(roots ...Value) int {
 		m.reach(s.running.Value())
 	}
 	m.drain()
-	return m.bytes
+	return m.bytes + min(m.spareBytes, blockBytes)
 }
 
 // reach counts a string, or schedules the visit of an object that has not been reached before.
@@ -50,21 +59,31 @@ func (m *measurement) reach(v Value) {
 	}
 }
 
+// granule is the smallest amount of memory that a string keeps alive.
+const granule = blockSize / 32
+
 func (m *measurement) countString(v Value) {
 	address, size := v.address(), len(v.Text())
-	if size <= maxShortString {
-		// Go aligns an allocation of blockSize bytes to its size. The lowest bit distinguishes blocks from long
-		// strings.
-		if address, size = address&^(blockSize-1)|1, blockSize; address == m.lastBlock {
-			return
+	if size > maxShortString {
+		if m.strings[address] == 0 {
+			m.strings[address] = 1
+			m.bytes += size
 		}
-		m.lastBlock = address
+		return
 	}
-	before := len(m.strings)
-	m.strings[address] = struct{}{}
-	if len(m.strings) > before {
-		m.bytes += size
+	// Go aligns an allocation of blockSize bytes to its size. The lowest bit distinguishes ranges from long strings.
+	key, granules := address&^(blockSize-1)|1, max(size+granule-1, granule)/granule
+	old := m.strings[key]
+	added := (uint32(1)<<granules - 1) << (address % blockSize / granule) &^ old
+	if added == 0 {
+		return
 	}
+	if old == 0 {
+		m.spareBytes += blockSize
+	}
+	m.strings[key] = old | added
+	m.bytes += granule * bits.OnesCount32(added)
+	m.spareBytes -= granule * bits.OnesCount32(added)
 }
 
 func (m *measurement) drain() {

@@ -55,7 +55,7 @@ const (
 // NewState returns a machine with an empty table of globals, ready for its first run.
 func NewState(limits Limits) *State {
 	s := &State{Heap: Heap{limits: limits}, Globals: &Table{}}
-	s.measure = func() int { return max(s.Measure()-s.Borrowed, 0) }
+	s.measure = func() int { return max(s.measureWithBlocks(s.blockBytes, nil)-s.Borrowed, 0) }
 	s.Reset()
 	return s
 }

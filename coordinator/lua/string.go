@@ -4,9 +4,10 @@ import "github.com/troupedb/troupe/coordinator/lua/numeric"
 
 const (
 	// Strings of up to maxShortString bytes share blocks of blockSize bytes, which saves most allocations. One live
-	// string keeps its whole block alive, so blocks are small.
+	// string keeps its whole block alive, so blocks are small, and a run gets only 1/blockShare of its limit in blocks.
 	maxShortString = 64
 	blockSize      = 512
+	blockShare     = 16
 
 	// minScratch and maxScratch are the least and the greatest capacity that a Heap keeps for its next Buffer.
 	minScratch = 256
@@ -42,7 +43,10 @@ func (h *Heap) NewBytes(n int) []byte {
 		return make([]byte, n)
 	}
 	if cap(h.block)-len(h.block) < n {
-		h.block = make([]byte, 0, blockSize)
+		if h.blockBytes >= h.limits.Memory/blockShare {
+			return make([]byte, n)
+		}
+		h.block, h.blockBytes = make([]byte, 0, blockSize), h.blockBytes+blockSize
 	}
 	start := len(h.block)
 	h.block = h.block[:start+n]

@@ -249,6 +249,8 @@ func keys(t *saga.Tx) {
 	if shards := t.LockedShards(); shards != nil {
 		from, n, visited := len(t.Out.Buf), 0, 0
 		remaining := countKeysIn(shards, t.DB)
+		const keysPerElementCost = 8
+		t.Mode().RestartIfLarge(remaining / keysPerElementCost)
 		for _, s := range shards {
 			t.Out.Buf = slices.Grow(t.Out.Buf,
 				min(estimateRemainingBytes(len(t.Out.Buf)-from, visited, remaining), t.ReplyLimit()))

@@ -53,7 +53,7 @@ const (
 	ordinaryPathBytes    = 256
 	maxRepeatedPathBytes = 1 << 20
 
-	errPathRepeated reply.Error = "ERR the path is too long for this many keys"
+	errPathRepeated reply.Error = "ERR the path is too long for this many keys" + reply.Undone
 )
 
 // maxComparedKeys is the number of keys up to which comparing all pairs is cheaper than a map.
@@ -136,6 +136,8 @@ var jsonMsetSpec = command.Spec{
 	},
 }
 
+const errValuesTogether reply.Error = "ERR the values together exceed a limit of the JSON document" + reply.Undone
+
 // jsonMset checks all values against the documents as they are, and only then sets them, with one step for each key.
 func jsonMset(t *saga.Tx) {
 	if (len(t.Args)-1)%json.MsetWidth != 0 {
@@ -163,7 +165,7 @@ func jsonMset(t *saga.Tx) {
 	for i := range sets {
 		// A step that has passed its check fails only if several values exceed a limit together.
 		if v, _ := reply.Parse(sets[i].Reply); v.IsError() {
-			t.AbortForRoom()
+			t.AbortAtLimit(errValuesTogether)
 		}
 	}
 	t.Out.OK()

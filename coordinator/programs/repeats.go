@@ -70,7 +70,7 @@ const (
 // contributes to the scores. Their members are not read again, so member length does not matter.
 const maxRepeatedElements = 1 << 20
 
-const errRepeatedInputs reply.Error = "ERR too many elements in repeated input keys"
+const errRepeatedInputs reply.Error = "ERR too many elements in repeated input keys" + reply.Undone
 
 // exceedsRepeatLimit reports whether the inputs exceed maxRepeatedElements. Their sizes must already be known.
 func (q *zsetQuery) exceedsRepeatLimit() bool {

@@ -144,7 +144,7 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 // maxSortGets limits the number of GET options in one SORT, because the work per element is quadratic in that number.
 const maxSortGets = 1024
 
-const errSortGets reply.Error = "ERR too many GET options"
+const errSortGets reply.Error = "ERR too many GET options" + reply.Undone
 
 const errSortDenied reply.Error = " option of SORT denied due to insufficient ACL permissions."
 

@@ -354,8 +354,8 @@ func (c *Coordinator) finish() {
 		c.restart()
 	case r.tooLarge:
 		c.failTooLarge()
-	case r.noRoom:
-		c.fail(ErrNoRoom)
+	case r.limitError != "":
+		c.fail(r.limitError)
 	case r.needsClient:
 		c.attempt.Abort(commit.CallerFailed)
 	case r.escalated, r.diverged:

@@ -3,6 +3,7 @@ package saga
 import (
 	"iter"
 
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -39,9 +40,9 @@ type run struct {
 
 	outdatedRounds int // the rounds that have completed since its time was found outdated; see mayRunOn
 
-	tooLarge    bool // It was stopped because it exceeded the reply limit.
-	noRoom      bool // It has called Tx.AbortForRoom.
-	needsClient bool // It was stopped by Mode.ReturnIfDelegated.
+	tooLarge    bool        // It was stopped because it exceeded the reply limit.
+	needsClient bool        // It was stopped by Mode.ReturnIfDelegated.
+	limitError  reply.Error // the argument of Tx.AbortAtLimit, if it was called
 
 	steps     []Step        // the steps that the run is waiting for
 	dest      *reply.Writer // receives their replies
@@ -89,17 +90,17 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 	r.out.Limit(r.tx.ReplyLimit())
 	r.resume, r.cancel = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
-			switch p := recover(); p {
-			case nil, any(abandoned{}):
-			case any(escalate{}):
+			switch p := recover().(type) {
+			case nil, abandoned:
+			case escalate:
 				r.escalated = true
-			case any(tooLarge{}):
+			case tooLarge:
 				r.tooLarge = true
-			case any(noRoom{}):
-				r.noRoom = true
-			case any(needsClient{}):
+			case overLimit:
+				r.limitError = p.reason
+			case needsClient:
 				r.needsClient, r.escalated = call.Batch == nil, call.Batch != nil
-			case any(diverged{}):
+			case diverged:
 				r.diverged = true
 			default:
 				panic(p)
@@ -168,6 +169,7 @@ func (r *run) nextOfPlan() (more bool) {
 func (r *run) pause() {
 	if !r.finished {
 		r.tx.setWaiting(true)
+		r.tx.timeSlice = timeslice.Slice{}
 	}
 }
 

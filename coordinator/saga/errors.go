@@ -6,8 +6,6 @@ import "github.com/troupedb/troupe/shard/reply"
 const (
 	// ErrRolledBack means that a bug or a crash aborted the call.
 	ErrRolledBack reply.Error = "ERR internal error: the command was aborted and rolled back"
-	// ErrNoRoom means that a command was rolled back because only a part of its result fitted; see Tx.AbortForRoom.
-	ErrNoRoom reply.Error = "ERR the values together exceed a limit on memory or work; the command had no effect"
 	// ErrDown means that a shard that the call needs is unavailable: its primary is down or unreachable, a key is in
 	// doubt, no shard can be the home, or this node has lost its lease. The call had no effect.
 	ErrDown reply.Error = "CLUSTERDOWN A shard that the command needs is unavailable; the command had no effect"
@@ -21,5 +19,5 @@ const (
 // HadNoEffect reports whether a reply says that the call failed without any effect.
 func HadNoEffect(out []byte) bool {
 	return reply.Is(out, ErrDown) || reply.Is(out, ErrRolledBack) || reply.Is(out, ErrUnsupported) ||
-		reply.Is(out, reply.ErrTooLarge) || reply.Is(out, reply.ErrNotRetried) || reply.Is(out, ErrNoRoom)
+		reply.LimitError(out) != ""
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -30,7 +31,7 @@ const (
 const inlineSteps = 1_000_000
 
 // inlineTicks is how many calls of ScriptTracker.Tick may occur while a script runs on an event loop. It is needed
-// because a script with few instructions may still call slow commands.
+// because a script that waits for other nodes gets a new time slice after each wait.
 const inlineTicks = 2
 
 // unwinding carries an executor's panic through the Lua interpreter, which swallows every panic except a script.Abort.
@@ -123,7 +124,7 @@ func (t *Tx) runScript(request script.Request) {
 			return
 		}
 	}
-	req.Seed, req.Caller = t.random.Uint64(), caller
+	req.Seed, req.Caller, req.MemoryLimit = t.random.Uint64(), caller, t.scriptMemoryLimit()
 	if r, isInline := t.exec.(*Runner); isInline {
 		req.Affinity = r.number
 	}
@@ -152,6 +153,18 @@ func (t *Tx) runScript(request script.Request) {
 	if !coordinated || r.countsScript() {
 		t.countCalls(caller.calls)
 	}
+}
+
+// scriptMemoryLimit returns how many bytes a script may use. Garbage can take as much again, so a script gets half of
+// what the node allows its calls, but no less than their smallest allowance.
+func (t *Tx) scriptMemoryLimit() int {
+	memory := t.env.Shards.Memory
+	limit := memory.Limit()
+	if limit == 0 || t.Call.Limits == engine.Unlimited {
+		return script.DefaultMemoryLimit
+	}
+	room := engine.CallAllowance(limit) + max(limit-memory.Used(), 0)
+	return int(min(max(room/2, engine.CallAllowance(0)), script.DefaultMemoryLimit))
 }
 
 // countCalls reports the commands that a script has called, for the statistics and for MONITOR.
@@ -192,11 +205,14 @@ func (t *Tx) setWaiting(waiting bool) {
 	}
 }
 
-// repanic resumes the panic that aborted a script, if err carries one.
+// repanic resumes the panic that aborted a script, if err carries one, or fails a script that is out of memory.
 func repanic(err error) {
 	var u *unwinding
 	if errors.As(err, &u) {
 		panic(u.panicked)
+	}
+	if reason, ok := errors.AsType[reply.Error](err); ok {
+		panic(overLimit{reason})
 	}
 }
 
@@ -281,7 +297,7 @@ type scriptCaller struct {
 }
 
 // Overdue implements script.Preemptor.
-func (c *scriptCaller) Overdue() bool { return c.running == nil && c.isSlow() }
+func (c *scriptCaller) Overdue() bool { return c.running == nil && (c.isSlow() || c.t.isOverdue()) }
 
 // isSlow reports whether the script has executed for longer than it may on an event loop.
 func (c *scriptCaller) isSlow() bool {
@@ -435,7 +451,7 @@ func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 		return info, errScriptWrite
 	}
 	if !c.longKeys.add(info, c.t.DB, args) {
-		return info, errLongKeys
+		panic(script.Abort{Reason: errLongKeys})
 	}
 	return info, ""
 }

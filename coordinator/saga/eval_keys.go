@@ -18,7 +18,7 @@ const (
 
 var errLongKeys = reply.Error(fmt.Sprintf(
 	"ERR The keys of one script whose names have %d bytes or more are limited to %d MiB of names in total",
-	minLongKey, maxLongKeyBytes>>20))
+	minLongKey, maxLongKeyBytes>>20)) + reply.Undone
 
 // longKeys counts the distinct keys with long names that a script has used. Its zero value is empty.
 type longKeys struct {

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
@@ -31,9 +32,10 @@ type Runner struct {
 	now  int64 // the node's clock when the time was chosen, in Unix milliseconds
 	// stampsReads is set if the call may write or call TIME. See engine.Request.StampsRead.
 	stampsReads bool
+	hasWaiters  bool // The running call has queued a blocked client.
 
-	committed bool // The last call finished and will not be rolled back.
-	tooLarge  bool // The last call was rolled back because it exceeded the reply limit.
+	committed  bool        // The last call finished and will not be rolled back.
+	limitError reply.Error // the reply of the last call that was rolled back, if that was because of a limit
 	// lockedTooLate is set if the last attempt was rolled back because it could not add a shard to its footprint.
 	lockedTooLate bool
 
@@ -61,7 +63,7 @@ type escalate struct{}
 func (r *Runner) RolledBack() bool { return !r.committed }
 
 // Inline executes the call on the calling goroutine. It returns false, without any effect, if the call needs a
-// coordinator, has met an Obstacle or has been returned (see Delegation). A call that exceeds the reply limit is rolled
+// coordinator, has met an Obstacle or has been returned (see Delegation). A call that exceeds a limit is rolled
 // back too, but Inline replies with an error and returns true. A panic in the program propagates to the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
 	r.committed, r.txn.Grant, call.Obstacle = false, call.Grant, nil
@@ -71,6 +73,9 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	if fastPath := r.env.registry.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
 		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.env.Log.ConfirmRead(), r.logEnd())
 		return true
+	}
+	if call.isLarge() {
+		return false
 	}
 	topo := r.env.Topology.Load()
 	call.renewScope(topo)
@@ -116,7 +121,7 @@ func (r *Runner) addLocalShards() {
 // attempt locks the shards of the footprint and runs the call. Its result is that of Inline.
 func (r *Runner) attempt(call *Call) (done bool) {
 	writes := mayWrite(call)
-	r.time = callTime{}
+	r.time, r.hasWaiters = callTime{}, false
 	if !r.begin(writes) {
 		if !r.keepsTurn(call) {
 			call.Obstacle = &Obstacle{Kind: BusyShard, Shard: r.txn.BusyShard()}
@@ -139,10 +144,10 @@ func (r *Runner) attempt(call *Call) (done bool) {
 		if len(r.firstKey) > 0 {
 			call.FirstKey = bytes.Clone(r.firstKey)
 		}
-		if r.tooLarge {
-			call.Out.Error(call.Limits.LimitError())
+		if r.limitError != "" {
+			call.Out.Error(r.limitError)
 		}
-		return r.tooLarge
+		return r.limitError != ""
 	}
 	return true
 }
@@ -183,12 +188,22 @@ func mayWrite(call *Call) bool {
 	return slices.ContainsFunc(call.Queue, func(q Queued) bool { return q.Cmd.Flags&command.ReadOnly == 0 })
 }
 
+// isLarge reports whether merely listing the call's keys and steps would take too long for an event loop.
+func (c *Call) isLarge() bool {
+	const maxArgs = 4 * engine.InlineElements
+	n := len(c.Args) + len(c.Watches)
+	for i := range c.Queue {
+		n += len(c.Queue[i].Args)
+	}
+	return n > maxArgs
+}
+
 // LoopSafe reports whether the call's program escalates before it would block an event loop for long.
 func (e *Env) LoopSafe(call *Call) bool {
 	safe := func(cmd *command.Info, args [][]byte) bool {
 		return !e.isDynamic(cmd, args) || e.registry.commands[cmd.ID].LoopSafe
 	}
-	return safe(call.Cmd, call.Args) &&
+	return !call.isLarge() && safe(call.Cmd, call.Args) &&
 		!slices.ContainsFunc(call.Queue, func(q Queued) bool { return !safe(q.Cmd, q.Args) })
 }
 
@@ -203,14 +218,14 @@ func (e *Env) isDynamic(cmd *command.Info, args [][]byte) bool {
 	return c.Dynamic && (c.DeclaresKeys == nil || !c.DeclaresKeys(args))
 }
 
-// run runs the program. If the call turns out to need a coordinator or exceeds the reply limit, run rolls it back and
+// run runs the program. If the call turns out to need a coordinator or exceeds a limit, run rolls it back and
 // returns false. It also rolls back if the program panics.
 func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
 	t.env, t.slots, t.time, t.exec, t.random = r.env, r.slots, &r.time, r, *rng.New(call.Seed)
 	t.Call, t.Cmd, t.Args, t.DB, t.Out = call, call.Cmd, call.Args, call.DB, call.Out
 	t.Nested, t.deferred, t.deferredBytes, t.flushes, t.nextCommand = false, t.deferred[:0], 0, nil, Queued{}
-	t.onCommit = nil
+	t.onCommit, t.timeSlice = nil, timeslice.Slice{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
 	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil
@@ -223,13 +238,15 @@ func (r *Runner) run(call *Call) (ok bool) {
 		}
 		call.Out.EndLimit()
 		r.txn.Rollback()
-		switch p := recover(); p.(type) {
-		case nil, escalate, noRoom: // The last is rare, so a coordinator repeats the call and reports it.
-			r.tooLarge = false
+		r.limitError = ""
+		switch p := recover().(type) {
+		case nil, escalate:
 		case needsClient:
-			r.tooLarge, call.Delegation.Returned = false, true
+			call.Delegation.Returned = true
 		case tooLarge:
-			r.tooLarge = true
+			r.limitError = call.Limits.LimitError()
+		case overLimit:
+			r.limitError = p.reason
 		default:
 			panic(p)
 		}
@@ -314,7 +331,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		}
 		s := &steps[i]
 		s.from = len(w.Buf)
-		if !r.step(t, s, w) {
+		if r.exceedsBudget(t) || !r.step(t, s, w) {
 			panic(escalate{})
 		}
 		s.to = len(w.Buf)
@@ -322,10 +339,27 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 			panic(escalate{}) // The coordinator exempts such a round from the limit.
 		}
 		checkLimit(w)
+		t.checkReply(w.Buf[s.from:])
 	}
 	if setsLimit {
 		w.EndLimit()
 	}
+}
+
+// maxInlineStored is the number of bytes that the commands of an inline transaction or script may store. Time does not
+// bound them, because COPY shares a large string and only the commit copies it.
+const maxInlineStored = 16 << 20
+
+// exceedsBudget reports whether the call must leave its next step to a coordinator. A rollback does not remove waiters,
+// or undo what internal calls such as WATCH do outside the data, so those calls are never interrupted.
+func (r *Runner) exceedsBudget(t *Tx) bool {
+	switch cmd := t.Call.Cmd; {
+	case t.Nested, len(t.Call.Queue) > 0:
+		return t.isOverdue() || r.txn.Stored() > maxInlineStored
+	case r.hasWaiters, cmd.Flags&command.Internal != 0, cmd.Route != command.RouteSaga:
+		return false
+	}
+	return t.isOverdue()
 }
 
 // prefetchFootprint warms the CPU cache for the lookups of the call's first keys. Their misses then overlap even if the
@@ -396,6 +430,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 		if r.txn.KeyBlocked(shardIndex, t.DB, s.Args[s.Key], r.now) {
 			return false
 		}
+		r.hasWaiters = true
 		r.txn.WaitStep(shardIndex, &r.request, s.Wait, s.Position)
 		return true
 	}

@@ -56,8 +56,8 @@ func runInterleaved(t *Tx) {
 		if call.duplicateOf >= 0 {
 			call.run = list[call.duplicateOf].run
 		}
-		if call.run.noRoom { // Its changes can be undone only with those of the batch.
-			t.AbortForRoom()
+		if call.run.limitError != "" { // Its changes can be undone only with those of the batch.
+			t.AbortAtLimit(call.run.limitError)
 		}
 		if call.run.escalated || call.run.tooLarge {
 			batch.Ends = append(batch.Ends, RunSeparately)

@@ -12,12 +12,26 @@ import (
 // tooLarge is the panic value that unwinds a program that has exceeded the reply limit.
 type tooLarge struct{}
 
-// noRoom is the panic value of Tx.AbortForRoom.
-type noRoom struct{}
+// overLimit is the panic value of Tx.AbortAtLimit.
+type overLimit struct{ reason reply.Error }
 
-// AbortForRoom rolls back the saga, including any transaction or script around the program, and replies with ErrNoRoom.
-// It is for a program that has already changed a key when a later step exceeds a limit on memory.
-func (*Tx) AbortForRoom() { panic(noRoom{}) }
+// AbortAtLimit rolls back the saga, including any transaction or script around the program, and replies with reason,
+// which must end with reply.Undone.
+func (*Tx) AbortAtLimit(reason reply.Error) { panic(overLimit{reason}) }
+
+// checkReply calls AbortAtLimit if the reply of a command or step says that it has exceeded a limit.
+func (t *Tx) checkReply(out []byte) {
+	if reason := reply.LimitError(out); reason != "" {
+		t.AbortAtLimit(reason)
+	}
+}
+
+// CheckMemory calls AbortAtLimit unless the node has room for n bytes that the program is about to allocate.
+func (t *Tx) CheckMemory(n int) {
+	if t.Call.Limits != engine.Unlimited && !t.env.Shards.Memory.HasRoomForCall(int64(n)) {
+		t.AbortAtLimit(reply.ErrCallMemory)
+	}
+}
 
 // ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
 func (t *Tx) ReplyLimit() int { return t.env.Shards.Config().ReplyLimit(t.Call.Limits) }
@@ -70,15 +84,21 @@ func (c *Coordinator) limitClass() engine.LimitClass {
 	if c.run.loading || c.largeInput && c.mayExceedLimit() { // A fetch has its own limit; see maxKeysPerFetch.
 		return engine.Unlimited
 	}
+	if c.call.Batch != nil && c.call.Limits == engine.Normal {
+		return engine.Batched
+	}
 	return c.call.Limits
 }
 
-// onRoundTooLarge handles an attempt that has aborted because a round exceeded the reply limit on a node. The call
-// fails, unless the round only fetched the program's input, in which case it is retried with that round exempt.
+// onRoundTooLarge handles an attempt that has aborted because a round exceeded a limit on a node. The call fails,
+// unless the round only fetched the program's input, in which case it is retried with that round exempt.
 func (c *Coordinator) onRoundTooLarge() {
-	if !c.largeInput && c.mayExceedLimit() {
+	switch reason := reply.LimitError(c.attempt.LimitReply()); {
+	case reason != "":
+		c.fail(reason)
+	case c.call.Batch == nil && !c.largeInput && c.mayExceedLimit():
 		c.largeInput = true
-	} else {
+	default:
 		c.failTooLarge()
 	}
 }

@@ -1,5 +1,7 @@
 package saga
 
+import "github.com/troupedb/troupe/shard/engine"
+
 // ChunkLimits bounds how long a command on large values keeps other clients waiting. Such a command leaves the event
 // loop, runs in coordinated mode with locks on its own keys only, and splits its work into short steps. Each step
 // reads, looks up or stores one chunk of the elements.
@@ -17,7 +19,7 @@ type ChunkLimits struct {
 
 // DefaultChunkLimits holds the production limits. Tests lower them so that small values are chunked too.
 var DefaultChunkLimits = ChunkLimits{
-	MaxInline: 1 << 14, PerStep: 1 << 12, MaxInlineBytes: 4 << 20, BytesPerStep: 1 << 19,
+	MaxInline: engine.InlineElements, PerStep: 1 << 12, MaxInlineBytes: 4 << 20, BytesPerStep: 1 << 19,
 }
 
 // Mode tells a program how it is being run. The result is the same in every mode, but the best choice of steps is not.

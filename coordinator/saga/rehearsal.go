@@ -88,9 +88,9 @@ func (r *run) runOrRehearse(program Program) {
 		if !r.rehearsal.active {
 			return
 		}
-		switch p := recover(); p {
-		case nil, any(cannotRehearse{}), any(needsClient{}):
-		case any(escalate{}), any(tooLarge{}), any(noRoom{}): // Another rehearsal would be as expensive.
+		switch p := recover(); p.(type) {
+		case nil, cannotRehearse, needsClient:
+		case escalate, tooLarge, overLimit: // Another rehearsal would be as expensive.
 			r.rehearsal.remaining, r.rehearsal.exhausted = 0, true
 		default:
 			panic(p)

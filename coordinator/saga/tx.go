@@ -3,6 +3,7 @@ package saga
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
@@ -223,6 +224,8 @@ type Tx struct {
 	slots *topology.Slots // see Slots
 	time  *callTime       // shared by the calls of a batch
 	exec  executor
+	// timeSlice is the time for which the program may occupy an event loop. A new one begins after each wait.
+	timeSlice timeslice.Slice
 	buffers
 	onCommit      []func()
 	deferred      []func()
@@ -395,6 +398,10 @@ func (t *Tx) Env() *Env { return t.env }
 // Run runs any command within this saga and appends its reply to t.Out. EXEC uses it for queued commands, and scripts
 // for redis.call. The caller must have validated the arguments.
 func (t *Tx) Run(cmd *command.Info, args [][]byte) {
+	if t.isOverdue() {
+		panic(escalate{})
+	}
+	from := len(t.Out.Buf)
 	switch cmd.Route {
 	case command.RouteSingle:
 		t.singleStep[0] = Step{Cmd: cmd, Args: args, Key: t.env.KeyAt(cmd, args), ReplyUnused: t.replyUnused}
@@ -413,7 +420,11 @@ func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 	default:
 		t.runNested(cmd, args)
 	}
+	t.checkReply(t.Out.Buf[from:])
 }
+
+// isOverdue reports whether the program is on an event loop and has used up its time there.
+func (t *Tx) isOverdue() bool { return t.env.Shards.Timer.Spent(&t.timeSlice) && t.exec.mustNotBlock() }
 
 // runNested runs another program within this one.
 func (t *Tx) runNested(cmd *command.Info, args [][]byte) {

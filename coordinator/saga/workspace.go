@@ -161,11 +161,18 @@ func (ws *workspace) step(t *Tx, s *Step, w *reply.Writer) {
 	ws.request = engine.Request{
 		Cmd: s.Cmd, DB: t.DB, Slot: slot.Of(s.Args[s.Key]), Key: s.Key, Args: s.Args, Out: w, Now: t.Call.Now,
 	}
+	if t.exec.mustNotBlock() {
+		ws.request.MaxElements = engine.InlineElements
+	}
 	s.from = len(w.Buf)
 	ws.engine.Step(&ws.request, &ws.journal)
 	s.to = len(w.Buf)
 	ws.executing = false
+	if ws.engine.Abandoned() {
+		panic(escalate{})
+	}
 	t.time.observe(ws.engine.TakeTiming())
+	t.checkReply(w.Buf[s.from:])
 }
 
 // isSingleKey reports whether a step uses exactly one key, in the script's database. Such a step affects a workspace

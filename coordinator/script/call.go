@@ -42,7 +42,7 @@ func (m *vm) arguments(s *lua.State) (args [][]byte, message string) {
 	}
 	// Check the total size, because the command copies every argument even if they all share one Lua string.
 	s.Work(stepsPerCommand + size/lua.BytesPerStep)
-	if size > s.Borrowed+m.engine.opts.MemoryLimit {
+	if size > s.Borrowed+s.MemoryLimit() {
 		panic(lua.Halt{Reason: lua.ErrMemory})
 	}
 	return m.args, ""

@@ -158,3 +158,15 @@ func TestDebuggerRefusesLargeScripts(t *testing.T) {
 		t.Errorf("got %q and %v", out.Buf, err)
 	}
 }
+
+func TestShortStringsDoNotKeepTheirNeighboursAlive(t *testing.T) {
+	const body = `local ids = {}
+		for i = 1, 20000 do
+			ids[i] = 'id' .. i
+			for j = 1, 9 do local garbage = ('x'):rep(60) end
+		end
+		return #ids`
+	if got := eval(t, New(Options{MemoryLimit: 4 << 20}), body, Request{}); !strings.Contains(got, "20000") {
+		t.Errorf("got %s", got)
+	}
+}

@@ -3,6 +3,7 @@ package script
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"strconv"
 	"sync/atomic"
 
@@ -62,6 +63,9 @@ type Request struct {
 	// OutOfSteps determines what happens when the script exceeds MaxSteps. If it is set, Run returns an Abort with
 	// OutOfSteps as the reason. If it is nil, Run appends an error reply.
 	OutOfSteps error
+	// MemoryLimit, if not 0, replaces Options.MemoryLimit. If the script then runs out of memory, Run returns an Abort
+	// whose reason is a reply.Error, so that the caller can undo the script's writes.
+	MemoryLimit int
 	// OnEventLoop forbids compiling a text longer than maxInlineCompile. Run returns an Abort instead, with OutOfSteps
 	// as the reason, so OutOfSteps must be set too.
 	OnEventLoop bool
@@ -164,12 +168,21 @@ func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	if reason == nil {
 		return nil
 	}
+	replyTooLarge := out.Exceeded()
+	if replyTooLarge {
+		out.MarkExceeded() // Truncating the reply must not hide that from the caller.
+	}
 	out.Buf, out.Errs = out.Buf[:start], errs
 	if m.host != nil {
 		delete(m.host.instances, req.Function.library) // The call may have left its variables inconsistent.
 	}
 	if isAbort(reason) {
 		return reason
+	}
+	outOfMemory := errors.Is(reason, lua.ErrMemory) || errors.Is(reason, lua.ErrSharedMemory)
+	if outOfMemory && req.MemoryLimit != 0 && !replyTooLarge {
+		return Abort{reply.Error(fmt.Sprintf("ERR %v (a script may use %d MiB, and all scripts of a node %d MiB)%s",
+			reason, req.MemoryLimit>>20, m.engine.opts.TotalMemoryLimit>>20, reply.Undone))}
 	}
 	m.errorPos = m.blame(0)
 	m.writeError(name, "ERR "+reason.Error(), out)
@@ -184,6 +197,7 @@ func isAbort(err error) bool {
 
 func (m *vm) begin(req *Request, c *compiled) {
 	m.req, m.resp, m.random = req, reply.RESP2, stdlib.Random(req.Seed)
+	m.state.SetMemoryLimit(cmp.Or(req.MemoryLimit, m.engine.opts.MemoryLimit))
 	m.state.Borrowed = c.chunk.Size
 	for _, key := range req.Keys {
 		m.state.Borrowed += len(key)

@@ -26,7 +26,7 @@ func (m *vm) writeResult(v lua.Value, out *reply.Writer) {
 		out.Raw(m.callReply.Buf)
 		return
 	}
-	w := resultWriter{s: m.state, out: out, resp: m.resp, limit: len(out.Buf) + m.engine.opts.MemoryLimit}
+	w := resultWriter{s: m.state, out: out, resp: m.resp, limit: len(out.Buf) + m.state.MemoryLimit()}
 	w.value(v, 0)
 }
 

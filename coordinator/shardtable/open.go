@@ -85,6 +85,7 @@ func (tb *Table) add(e *engine.Engine, primary topology.MemberNumber) error {
 	if err != nil {
 		return err
 	}
+	h.LimitWork(&tb.Timer)
 	h.SetRemotePrimary(primary)
 	for _, apply := range tb.settings {
 		if apply != nil {

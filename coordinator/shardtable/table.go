@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/syncutil"
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -41,6 +43,9 @@ type Table struct {
 	ShouldPrefetch atomic.Bool
 	handles        *shard.List
 	config         atomic.Pointer[engine.Config]
+
+	// Timer measures the time slices of the node's calls.
+	Timer timeslice.Timer
 
 	Memory   *shard.Memory        // keeps the node within its maxmemory
 	Keys     *engine.KeyCounter   // counts the keys in the shards; nil before Open

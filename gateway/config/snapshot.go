@@ -86,10 +86,6 @@ func (s *Store) minReplicas() int {
 	return int(s.number("min-replicas-to-write"))
 }
 
-// minImpliedClientMemory is the lower bound on the client memory limit that is derived from maxmemory when
-// maxmemory-clients is not set.
-const minImpliedClientMemory = 64 << 20
-
 // clientMemoryLimit returns the limit on total client memory in bytes, or 0 for no limit. Client memory does not count
 // toward maxmemory, so setting maxmemory implies a separate client memory limit.
 func (s *Store) clientMemoryLimit() int64 {
@@ -102,7 +98,7 @@ func (s *Store) clientMemoryLimit() int64 {
 	case n > 0:
 		return max(n, minBytes)
 	case maxMemory > 0:
-		return max(maxMemory, minImpliedClientMemory)
+		return engine.CallAllowance(maxMemory)
 	}
 	return 0
 }

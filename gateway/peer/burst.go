@@ -24,9 +24,9 @@ const (
 	// burstWindow is how many bytes of replies one node sends for one burst, not counting the reply that crosses the
 	// limit.
 	burstWindow = 8 << 20
-	// burstTime is the execution time that counts as much as burstWindow bytes. It applies to the requests that are too
-	// slow to run inline, and keeps a pipeline of them from occupying a shard without interruption.
-	burstTime = 50 * time.Millisecond
+	// burstTime is the execution time that counts as much as burstWindow bytes. It keeps a pipeline of slow requests
+	// from occupying a shard or the connection without interruption.
+	burstTime = 20 * time.Millisecond
 	// minCountedReply is the size below which replies are not counted, so that a typical request needs no bookkeeping.
 	// The forwarding node's limit on in-flight requests bounds the total size of such replies.
 	minCountedReply = 8 << 10

@@ -82,7 +82,9 @@ func (c *inboundConn) handleCall(f *frame) error {
 	case len(r.Queue) > 0 && d.writeError != "": // Its scripts would fail here, while its other writes succeed.
 		d.Refuse()
 	default:
+		began := c.net.Shards.Timer.Ticks()
 		c.loop.Owner.Complete(d)
+		c.countTicks(r.Burst, began)
 	}
 	return nil
 }

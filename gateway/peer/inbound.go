@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard"
@@ -40,11 +41,12 @@ type inboundConn struct {
 	run          engine.Request
 	scratch      engine.Ctx
 	sagaRequests wire.SagaRequestParser
-	locked       *shard.Handle // the shard whose mailbox lock is held, or nil
-	now          int64         // start of the current call to Data, in Unix milliseconds
-	fenced       bool          // the node was fenced at that time
-	leased       bool          // the node had a read lease at that time
-	served       uint64        // commands and saga requests served in the current call to Data
+	locked       *shard.Handle   // the shard whose mailbox lock is held, or nil
+	now          int64           // start of the current call to Data, in Unix milliseconds
+	fenced       bool            // the node was fenced at that time
+	leased       bool            // the node had a read lease at that time
+	served       uint64          // commands and saga requests served in the current call to Data
+	timeSlice    timeslice.Slice // shared by the saga requests of that call
 }
 
 // peerRestarted reports whether the peer has a newer incarnation than the one that opened this connection. Any data
@@ -79,6 +81,7 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 	}
 	now := time.Now()
 	c.now, c.fenced, c.leased = c.net.Clock.WallAt(now).UnixMilli(), c.net.Fenced(), c.net.Log.LeasedAt(now)
+	c.timeSlice = timeslice.Slice{}
 	c.piggyback.begin(c.net.hooks.Piggybacker, c.from)
 	defer c.finishInput()
 	defer func() {
@@ -264,6 +267,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 	bodyStart := len(w.Buf)
 	c.run.MaxElements, c.run.Scratch = c.net.MaxInlineElements, &c.scratch
+	began := c.net.Shards.Timer.Ticks()
 	switch ok := h.Execute(&c.run); {
 	case !ok:
 		c.unlockShard()
@@ -283,6 +287,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	if !c.leased {
 		c.net.Log.HoldUnconfirmed(w)
 	}
+	c.countTicks(r.Burst, began)
 	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
 	c.endFrame(start)
 	if r.Cmd.Flags&command.Write != 0 && c.net.sagas.HasHandoffs() {
@@ -290,6 +295,13 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		c.net.sagas.RunHandoffs()
 	}
 	return nil
+}
+
+// countTicks charges a burst with the time since the given tick, for which it has occupied the event loop.
+func (c *inboundConn) countTicks(id wire.Burst, began uint64) {
+	if ticks := c.net.Shards.Timer.Ticks() - began; ticks > 0 {
+		c.bursts.track(id, c.now).countTime(time.Duration(ticks) * timeslice.Tick)
+	}
 }
 
 // checkCommand returns the error for a single-key command that must not run.
@@ -412,7 +424,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, barrier *barrier, f *frame) {
 	message.Guard = func() bool {
 		return !c.net.Fenced() && barrier.admit(run, generation) && run.Admit()
 	}
-	h.Send(message)
+	h.SendGuarded(message)
 }
 
 // handleSagaRequest executes a saga request. If the response is available immediately, it is sent back on this
@@ -425,7 +437,8 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 	var resp *engine.SagaResponse
 	switch err := c.net.checkSagaRequest(req); {
 	case err == nil:
-		req.Now = c.now
+		c.net.Shards.Timer.Spent(&c.timeSlice) // The first request starts the slice.
+		req.Now, req.TimeSlice = c.now, c.timeSlice
 		if req.Kind == engine.RequestRun {
 			c.net.Evict(nil)
 		}

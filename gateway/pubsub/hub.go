@@ -49,8 +49,9 @@ type Hub struct {
 	net       *peer.Network
 	admission *admission.Controller
 	// listeners is the number of topics plus len(unfilteredPeers). Keyspace events are not queued while it is zero.
-	listeners atomic.Int64
-	events    eventQueue
+	listeners  atomic.Int64
+	slowBursts atomic.Int32 // see burst
+	events     eventQueue
 	// subscriptionBytes is the approximate memory of the local subscriptions; see hasMemoryFor.
 	subscriptionBytes atomic.Int64
 	// sent and received count the messages exchanged with other nodes.

@@ -52,6 +52,8 @@ func (h *Hub) flushEvents() {
 	}
 	h.events.publishing.Lock()
 	defer h.events.publishing.Unlock()
+	work := burst{hub: h}
+	defer work.end()
 	for {
 		h.events.mu.Lock()
 		list := h.events.events
@@ -61,7 +63,7 @@ func (h *Hub) flushEvents() {
 		if len(list) == 0 {
 			return
 		}
-		w := eventWriter{hub: h, classes: h.shards.Config().Notify}
+		w := eventWriter{hub: h, work: &work, classes: h.shards.Config().Notify}
 		for i := range list {
 			w.publish(&list[i])
 		}
@@ -71,6 +73,7 @@ func (h *Hub) flushEvents() {
 // eventWriter publishes keyspace events on the channels that are enabled.
 type eventWriter struct {
 	hub     *Hub
+	work    *burst
 	classes engine.Class
 	channel []byte // reused for every message
 }
@@ -111,7 +114,8 @@ func (w *eventWriter) publishSubkeys(e *engine.Event, name []byte) {
 func (w *eventWriter) send(prefix string, db int, suffix, payload []byte) {
 	w.channel = strconv.AppendInt(append(w.channel[:0], prefix...), int64(db), 10)
 	w.channel = append(append(w.channel, "__:"...), suffix...)
-	w.hub.send(&message{kind: channelKind, name: w.channel, payload: payload, event: true}, nil)
+	_, steps := w.hub.send(&message{kind: channelKind, name: w.channel, payload: payload, event: true}, nil)
+	w.work.add(steps)
 }
 
 func join(a []byte, separator byte, b []byte) []byte { return slices.Concat(a, []byte{separator}, b) }

@@ -23,12 +23,41 @@ const (
 	// yieldSteps is the amount of matching work above which PUBLISH yields. The event loop then serves other clients
 	// before it runs the publisher's next command.
 	yieldSteps = 1 << 14
+	// maxBurstSteps take about a second. slowBurstSteps then replaces baseSteps; see burst.
+	maxBurstSteps  = 1 << 28
+	slowBurstSteps = 1 << 11
 )
 
 const errTooManyPatterns reply.Error = "ERR too many pattern subscriptions: patterns with text between two '*' are " +
 	"limited to 1024 and to 64 KiB in total per connection"
 
-func matchBudget(name []byte) int { return baseSteps + stepsPerByte*len(name) }
+func (h *Hub) matchBudget(name []byte) int {
+	if h.slowBursts.Load() > 0 {
+		return slowBurstSteps + stepsPerByte*len(name)
+	}
+	return baseSteps + stepsPerByte*len(name)
+}
+
+// burst counts the matching work for messages that cannot yield: a batch from another node, or the queued keyspace
+// events. Once it has taken maxBurstSteps, it lowers the node's budget for each message until it ends. That disconnects
+// the subscribers with the most expensive patterns, which would otherwise stall the node until it is failed over.
+type burst struct {
+	hub   *Hub
+	steps int
+}
+
+func (b *burst) add(steps int) {
+	if b.steps <= maxBurstSteps && b.steps+steps > maxBurstSteps {
+		b.hub.slowBursts.Add(1)
+	}
+	b.steps += steps
+}
+
+func (b *burst) end() {
+	if b.steps > maxBurstSteps {
+		b.hub.slowBursts.Add(-1)
+	}
+}
 
 // searchQuota tracks the number and total size of a connection's search patterns.
 type searchQuota struct{ count, bytes int }
@@ -70,17 +99,17 @@ func (h *Hub) checkPatterns(s *session.Session, patterns [][]byte) reply.Error {
 // If matching exceeds the budget, it starts over with matchFairly, and overBudget holds the subscribers that still have
 // unevaluated patterns. The caller must hold h.mu.
 func (h *Hub) matchLocal(list []*topic, name []byte) (matched []*topic, overBudget []*subscriber, steps int) {
-	budget := matchBudget(name)
+	budget := h.matchBudget(name)
 	for _, t := range h.patterns {
 		if len(t.subs) > 0 && t.glob.Match(name, &budget) {
 			list = append(list, t)
 		}
 		if budget < 0 {
 			matched, overBudget = h.matchFairly(name)
-			return matched, overBudget, 2 * matchBudget(name)
+			return matched, overBudget, 2 * h.matchBudget(name)
 		}
 	}
-	return list, nil, matchBudget(name) - budget
+	return list, nil, h.matchBudget(name) - budget
 }
 
 // pendingPatterns holds a subscriber's patterns that have not been evaluated yet.
@@ -116,7 +145,7 @@ func (h *Hub) matchFairly(name []byte) (matched []*topic, overBudget []*subscrib
 		}
 		return true
 	}
-	budget := matchBudget(name)
+	budget := h.matchBudget(name)
 	for _, user := range shareBudget(slices.Collect(maps.Keys(users)), &budget, func(user string, share *int) bool {
 		users[user] = shareBudget(users[user], share, matchConnection)
 		return len(users[user]) == 0

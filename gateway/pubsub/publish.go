@@ -131,10 +131,10 @@ func (h *Hub) flushMessages(s *session.Session) {
 }
 
 const errFanOut reply.Error = "ERR the copies of this message for all subscribers exceed the maximum allowed size " +
-	"(proto-max-reply-len); nothing was published"
+	"(proto-max-reply-len)" + reply.Undone
 
 const errTooManyMessages reply.Error = "ERR the messages of this transaction or script exceed the maximum allowed " +
-	"size (proto-max-reply-len); this message was not published"
+	"size (proto-max-reply-len)" + reply.Undone
 
 // minFanOutCheckBytes is the smallest message size, in bytes, for which the fan-out limit is checked. For a smaller
 // message, the check would cost as much as sending it.

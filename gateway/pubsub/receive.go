@@ -42,6 +42,8 @@ func (h *Hub) deliverBatch(header batchHeader, messages []byte) error {
 			sub.disconnect(reasonDropped)
 		}
 	}
+	work := burst{hub: h}
+	defer work.end()
 	for len(messages) > 0 {
 		m, rest, ok := parseMessage(messages)
 		if !ok {
@@ -51,7 +53,8 @@ func (h *Hub) deliverBatch(header batchHeader, messages []byte) error {
 			m.payload = bytes.Clone(m.payload)
 		}
 		h.received.Add(1)
-		h.deliverLocal(&m, delivery{remoteEvent: m.event, dropped: m.dropped})
+		_, steps := h.deliverLocal(&m, delivery{remoteEvent: m.event, dropped: m.dropped})
+		work.add(steps)
 	}
 	return nil
 }

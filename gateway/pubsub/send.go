@@ -142,18 +142,18 @@ func (h *Hub) appendTargets(list []target, k kind, name []byte) (_ []target, ste
 	if k == shardChannelKind || k == monitorKind {
 		return list, 0
 	}
-	budget := matchBudget(name)
+	budget := h.matchBudget(name)
 	for _, t := range h.patterns {
 		if len(t.remote) == 0 {
 			continue
 		}
 		if matched := t.glob.Match(name, &budget); budget < 0 {
-			return h.appendAllPeers(list), matchBudget(name)
+			return h.appendAllPeers(list), h.matchBudget(name)
 		} else if matched {
 			list = t.appendTargets(list)
 		}
 	}
-	return list, matchBudget(name) - budget
+	return list, h.matchBudget(name) - budget
 }
 
 // appendAllPeers appends every peer that is not yet in the list. Each of those peers then matches the message against

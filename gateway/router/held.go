@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/replies"
@@ -148,11 +149,12 @@ func (rt *Router) startWave(q *heldQueue) {
 	rt.wave.closed = true // The commands that stay held are not recorded in it.
 	q.delay = min(max(2*q.delay, minRetryDelay), maxRetryDelay)
 	q.due, q.timedOut = time.Now().Add(q.delay), false
+	var slice timeslice.Slice
 	// nextInOrder is the oldest ticket that has neither completed nor started; see replies.Queue.Backlogged.
 	for nextInOrder := uint64(0); len(q.list) > 0 && rt.wave.size < rt.window; {
 		c := &q.list[0]
 		inOrder := c.ticket == max(nextInOrder, rt.replies.FirstTicket())
-		if rt.replies.Backlogged(inOrder) || !rt.startHeld(c) {
+		if rt.replies.Backlogged(inOrder) || rt.env.Shards.Timer.Spent(&slice) || !rt.startHeld(c) {
 			break
 		}
 		if inOrder {

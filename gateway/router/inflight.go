@@ -156,7 +156,7 @@ func (rt *Router) CanPipelineCall(call *saga.Call) bool {
 func (rt *Router) postToShard(h *shard.Handle, req *engine.Request) {
 	rt.node.Stats.PostedCommands.Add(1)
 	owned := *req
-	owned.Args, owned.MaxElements = argbuf.Clone(req.Args), 0
+	owned.Args = argbuf.Clone(req.Args)
 	ticket := rt.begin(rt.client.CurrentCommand(), rt.topology())
 	owned.Epoch = rt.topo.Assignments[h.Index].Epoch // the shard may move away and back before the request runs
 	rt.replies.PauseUntilDrained()                   // on a single node, a client's commands run sequentially

@@ -100,6 +100,11 @@ func (s *Session) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 		out = &reply.Writer{Proto: s.Conn.W.Proto}
 	}
 	s.prepareCall(call, out)
+	if !s.hasRoomFor(call) {
+		out.Error(reply.ErrCallMemory)
+		s.deliver(out, onReply)
+		return
+	}
 	if s.Server.env.MayBlock(call.Cmd, call.Args) {
 		call.Block = func(block *saga.Blocked) { s.block(call.Now, call, block) }
 	}
@@ -110,6 +115,33 @@ func (s *Session) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 	case router.NeedsActor:
 		s.submit(call.Clone(), onReply)
 	}
+}
+
+// stepBytes estimates the memory that a call needs for each of its keys and queued commands, on top of their text.
+const stepBytes = 512
+
+// hasRoomFor reports whether the node has enough memory to start a call.
+func (s *Session) hasRoomFor(call *saga.Call) bool {
+	if s.input.settings.MaxMemory == 0 || call.Limits == engine.Unlimited {
+		return true
+	}
+	steps := s.countSteps(call.Cmd, call.Args)
+	for i := range call.Queue {
+		steps += s.countSteps(call.Queue[i].Cmd, call.Queue[i].Args)
+	}
+	return steps <= engine.InlineElements || s.Server.Shards.Memory.HasRoomForCall(int64(steps)*stepBytes)
+}
+
+// countSteps returns an upper bound on the number of a command's keys, and at least 1.
+func (s *Session) countSteps(info *command.Info, args [][]byte) int {
+	const fewArgs = 8 // Finding their keys would cost more than it is worth.
+	switch {
+	case info.Route != command.RouteSaga:
+		return 1
+	case len(args) <= fewArgs:
+		return max(len(args)-1, 1)
+	}
+	return 1 + len(s.w.routing.KeysOf(info, args))
 }
 
 // submit pauses the client and runs a prepared call, which must own its memory, as a message-driven saga.

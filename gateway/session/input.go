@@ -24,6 +24,7 @@ type input struct {
 	withdrawn     []router.Withdrawn  // what the router has withdrawn; it precedes all other input
 	held          bool                // a command is being held by CLIENT PAUSE
 	drained       bool                // no input follows the running command
+	yielded       bool                // see Session.mustYield
 	lastActive    int64               // time of the last input, in Unix milliseconds
 }
 

@@ -3,6 +3,7 @@ package session
 import (
 	"strings"
 
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/resp"
@@ -11,7 +12,7 @@ import (
 )
 
 // Data implements eventloop.Session. It runs the commands in the input until no complete command remains, the
-// connection is paused, or there is too much unsent output.
+// connection is paused, there is too much unsent output, or the time slice has ended.
 func (s *Session) Data(in []byte) (consumed int) {
 	s.router.AssertUnlocked() // The loop has made system calls since the last input.
 	if loading := s.Server.Loading; loading.Active() {
@@ -75,11 +76,15 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			s.handlePanic(p, pos)
 		}
 	}()
+	slice := s.beginTimeSlice()
 	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < eventloop.SoftOutputLimit {
 		s.Replies.FlushReady()
 		if len(s.input.withdrawn) > 0 {
 			s.input.drained = len(s.input.withdrawn) == 1 && consumed == len(in)
 			s.runWithdrawn()
+			if len(s.input.withdrawn) > 0 && s.mustYield(&slice) {
+				break
+			}
 			continue
 		}
 		args, n, err := s.nextCommand(in[consumed:])
@@ -116,8 +121,27 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			s.input.releaseLargeArgs()
 		}
 		pos.start = noCommand
+		if consumed < len(in) && s.mustYield(&slice) {
+			s.Conn.Redeliver()
+			break
+		}
 	}
 	return consumed, true
+}
+
+// beginTimeSlice returns the time for which the session may run commands. It is short after the session has had to
+// yield, because the command of another client can need several iterations of the event loop.
+func (s *Session) beginTimeSlice() (slice timeslice.Slice) {
+	if s.input.yielded {
+		s.input.yielded, slice = false, s.Server.Shards.Timer.UntilNextTick()
+	}
+	return slice
+}
+
+// mustYield reports whether the session must let the other clients of its event loop run, and records the result.
+func (s *Session) mustYield(slice *timeslice.Slice) bool {
+	s.input.yielded = s.Server.Shards.Timer.Spent(slice)
+	return s.input.yielded
 }
 
 // runWithdrawn processes the first item that the router has withdrawn, or pauses the connection if it has to wait. A

@@ -96,6 +96,20 @@ func acquireOffered(val []byte) *Extent {
 	return e
 }
 
+// ClearValue zeroes a part of a record's value. It leaves a long part, which must be in an extent, to the operating
+// system, because a replica applies the short record that pads a value on its event loop.
+func ClearValue(b []byte) {
+	const minDropped, alignment = 4 << 20, 64 << 10 // The alignment is a multiple of every page size.
+	if len(b) > minDropped {
+		from := int(-uintptr(unsafe.Pointer(unsafe.SliceData(b))) % alignment)
+		if to := from + (len(b)-from)/alignment*alignment; dropPages(b[from:to]) {
+			clear(b[:from])
+			b = b[to:]
+		}
+	}
+	clear(b)
+}
+
 // extents is the process-wide pool that provides the memory of all extents.
 var extents = extentPool{offers: map[*byte]*Extent{}}
 

@@ -5,3 +5,5 @@ package data
 func adviseHuge([]byte) {}
 
 func adviseSmall([]byte) {}
+
+func dropPages([]byte) bool { return false }

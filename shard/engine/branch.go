@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
@@ -26,7 +28,7 @@ type branch struct {
 	unlogged     bool          // the branch began while the shard had no log
 	stages       bool          // the running task has called Ctx.StageChanges
 	nextAttempt  *Task         // a task of the saga's next attempt, which waits for this prepared branch to end
-	waitingTask  *Task         // the task that is waiting for locks, or nil
+	waitingTask  *Task         // the task that is waiting for locks or has yielded, or nil
 	offer        *SagaResponse // key offer to a remote waiter; resent until a task arrives
 	inDoubt      bool          // see setInDoubt
 	readOnly     bool          // all tasks so far were read-only, or the offer was withdrawn
@@ -34,6 +36,7 @@ type branch struct {
 	next         *branch       // link in the free list
 	time         branchTime
 	logged       changelog.Branch
+	memory       branchMemory
 	journal      keyspace.Journal
 
 	ready         []keyspace.Key // keys that the saga's steps made ready
@@ -193,31 +196,49 @@ func (e *Engine) runUnblocked() {
 			e.runUnblocked()
 		}
 	}()
+	var slice timeslice.Slice
 	for {
 		w, ok := e.branches.locks.Next()
 		if !ok {
-			done = true
-			return
+			break
 		}
-		if w.Owner == sealOwner {
-			continue
-		}
-		if w.Run != nil {
-			w.Run()
-			if len(e.blocked.ready) > 0 {
-				e.ServeReady()
-			}
-			continue
-		}
-		b := e.branches.live.Get(SagaID(w.Owner))
-		if e.branches.locks.WaitingFor(w.Owner) == nil && b.waitingTask != nil {
-			e.resumeTask(b)
+		spent := e.yielded.spent(&slice)
+		if !e.runWaiter(w) || spent && !e.assignment.closed {
+			e.yielded.schedule()
+			break
 		}
 	}
+	done = true
 }
 
-// resumeTask runs the task that has been waiting for b's locks, unless the key patterns have since ruled out its keys.
-func (e *Engine) resumeTask(b *branch) {
+// runWaiter resumes a waiter whose turn has come. It returns false if that is a command which is too slow for this
+// goroutine, and which is therefore still at the head of its queue.
+func (e *Engine) runWaiter(w locks.Waiter) bool {
+	if w.Run == nil {
+		if w.Owner != sealOwner {
+			e.resumeTask(SagaID(w.Owner))
+		}
+		return true
+	}
+	e.abandoned = false
+	w.Run()
+	if e.abandoned {
+		e.branches.locks.Requeue(w)
+		return false
+	}
+	if len(e.blocked.ready) > 0 {
+		e.ServeReady()
+	}
+	return true
+}
+
+// resumeTask runs the saga's waiting task if that has all of its locks, unless the key patterns have since ruled out
+// its keys.
+func (e *Engine) resumeTask(saga SagaID) {
+	b := e.branches.live.Get(saga)
+	if b == nil || b.waitingTask == nil || e.branches.locks.WaitingFor(uint64(saga)) != nil {
+		return
+	}
 	if t := b.waitingTask; e.servesKeysOf(t) {
 		e.runTask(b, t)
 	} else {
@@ -284,61 +305,101 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	if b.readOnly && !t.locksAllKeys() {
 		e.expireSharedKeys(t)
 	}
-	result, ready := Failed, len(e.blocked.ready)
+	result, ready, firstByte, firstEnd := Failed, len(e.blocked.ready), len(t.Out), len(t.Ends)
 	e.outbox.beginSaga()
 	e.branches.running, b.waitingTask = b, nil
 	defer func() {
 		e.branches.running = nil
-		t.Timing = e.endTiming(b)
+		t.Timing.Merge(e.endTiming(b))
 		e.KS.Thaw()
 		b.ready = append(b.ready, e.blocked.ready[ready:]...)
 		e.blocked.ready = e.blocked.ready[:ready]
 		if b.stages && result == Ran {
 			e.stage(b)
 		}
-		t.finish(e.endSteps(b, t, result))
+		if result = e.endSteps(b, t, result); result == Waiting {
+			e.yieldTask(b, t, firstByte, firstEnd)
+		} else {
+			t.finish(result)
+		}
 	}()
 	if e.outbox.feed != nil {
 		e.outbox.feed.BeginSagaTask()
 		defer e.outbox.feed.EndSagaTask(b.feedID(), b.readOnly)
 	}
-	w := &e.branches.writer
-	*w = reply.Writer{Proto: t.Proto, Buf: t.Out, Budget: t.Budget}
+	result = e.runSteps(b, t)
+}
+
+// runSteps runs a task's steps. If the task has to yield, the result is Waiting, and t.Steps holds the remaining ones.
+func (e *Engine) runSteps(b *branch, t *Task) TaskResult {
+	w, limit := &e.branches.writer, e.cfg.ReplyLimit(t.Limits)
+	*w = reply.Writer{Proto: t.Proto, Buf: t.Out, Errs: t.Errs, Budget: t.Budget}
 	if t.DiscardReplies {
 		w.Buf = e.branches.discarded[:0]
 	} else if !w.Limited() {
-		w.Limit(e.cfg.ReplyLimit(t.Limits))
+		w.Limit(limit)
 	}
-	for i := range t.Steps {
+	result := Ran
+	for i := 0; i < len(t.Steps) && result == Ran; i++ {
 		if i%keyspace.MaxPrefetch == 0 && len(t.Steps) > SmallTaskSteps {
 			e.branches.prefetch(e.KS, t.Steps[i:])
 		}
 		if t.DiscardReplies { // discarded replies do not count toward a combined limit
 			w.Buf = w.Buf[:0]
-			w.Limit(e.cfg.ReplyLimit(t.Limits))
+			w.Limit(limit)
 		}
-		step, from := &t.Steps[i], len(w.Buf)
-		e.abandoned = false
-		e.runSagaStep(b, step, w, t)
-		if e.abandoned || w.Exceeded() {
-			w.MarkExceeded() // so that the round's remaining tasks stop at their first step
-			w.Buf, t.Budget, result = nil, w.Budget, TooLarge
-			return
-		}
-		if !step.Expect.MetBy(w.Buf[from:]) {
-			w.Buf = nil
-			return
-		}
-		if !t.DiscardReplies {
-			t.Ends = append(t.Ends, len(w.Buf))
+		if result = e.tryStep(b, &t.Steps[i], w, t); result == Waiting {
+			t.Steps = t.Steps[i:]
 		}
 	}
-	if !t.DiscardReplies {
+	switch {
+	case result == TooLarge:
+		w.MarkExceeded() // so that the round's remaining tasks stop at their first step
+		t.Budget = w.Budget
+	case result == Failed:
+	case !t.DiscardReplies:
 		t.Out, t.Errs, t.Budget = w.Buf, w.Errs, w.Budget
-	} else if cap(w.Buf) <= maxDiscardBuffer {
+	case cap(w.Buf) <= maxDiscardBuffer:
 		e.branches.discarded = w.Buf
 	}
-	w.Buf, t.Wrote, result = nil, !b.journal.Empty() || len(b.waiters) > 0, Ran
+	w.Buf, t.Wrote = nil, !b.journal.Empty() || len(b.waiters) > 0
+	return result
+}
+
+// tryStep runs a step and checks its limits. The result is Waiting if the step has had no effect and must run later.
+func (e *Engine) tryStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) TaskResult {
+	// A synchronous task shares its time slice, so it may not be the one that is slow.
+	switch spent := e.yielded.spent(&t.TimeSlice); {
+	case w.Exceeded(), spent && t.async && t.Limits == Batched:
+		return TooLarge
+	case spent:
+		return Waiting
+	}
+	from, before := len(w.Buf), e.markMemory(b)
+	e.abandoned = false
+	changes, expired := e.Changes, e.KS.ExpiredTotal()
+	e.runSagaStep(b, s, w, t)
+	switch out := w.Buf[from:]; {
+	case e.abandoned && !t.Limits.refusesSlowSteps():
+		if invariants.Enabled && e.Changes != changes && e.KS.ExpiredTotal() == expired { // budgets.md, invariant 1
+			panic("engine: " + s.Cmd.Name + " was abandoned after a change")
+		}
+		w.Buf = w.Buf[:from]
+		return Waiting
+	case e.abandoned, w.Exceeded(), t.async && !t.admitLateReply(len(out), e.cfg.ReplyLimit(t.Limits)):
+		return TooLarge
+	case reply.LimitError(out) != "":
+		t.LimitError = reply.LimitError(out)
+		return TooLarge
+	case e.memory.limited && !e.chargeStep(b, s, before) && t.Limits != Unlimited:
+		t.LimitError = reply.ErrCallMemory
+		return TooLarge
+	case !s.Expect.MetBy(out):
+		return Failed
+	case !t.DiscardReplies:
+		t.Ends = append(t.Ends, len(w.Buf))
+	}
+	return Ran
 }
 
 // SmallTaskSteps is the maximum number of steps in a small task. A small task does not prefetch its own keys; its
@@ -351,8 +412,12 @@ const maxDiscardBuffer = 16 << 10
 func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	r := &e.branches.request
 	*r = Request{Cmd: s.Cmd, DB: s.DB, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: s.Client, Seed: s.Seed}
-	if t.Limits == Probation && s.Each == nil {
-		r.MaxElements = probationElements
+	switch {
+	case s.Each != nil:
+	case t.Limits.refusesSlowSteps():
+		r.MaxElements, r.Limits = InlineElements, t.Limits
+	default:
+		r.MaxElements = e.yielded.maxElements()
 	}
 	e.noteExpiries(s)
 	if s.Each != nil {

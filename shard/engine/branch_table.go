@@ -62,6 +62,7 @@ func (bt *branchTable) add(saga SagaID, attempt uint64, readOnly bool) *branch {
 // remove unregisters a branch that is ending.
 func (bt *branchTable) remove(b *branch) {
 	bt.live.Delete(b.saga)
+	b.memory.release()
 	if !b.readOnly {
 		bt.writers--
 	}

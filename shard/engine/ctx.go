@@ -36,8 +36,22 @@ type Ctx struct {
 // and the command is run again off the event loop. Under Probation, the command fails instead. Reads are cheaper than
 // writes, so readsPerWrite reads count as one element of the budget.
 func (c *Ctx) ExceedsBudget(n int) bool {
+	if n/readsPerWrite > InlineElements && c.engine.yielded.scheduler != nil {
+		c.engine.yielded.scheduler.MarkSlow()
+	}
 	c.engine.abandoned = c.maxElements > 0 && n/readsPerWrite > c.maxElements
 	return c.engine.abandoned
+}
+
+// ExceedsChangeBudget is ExceedsBudget for changing or removing n elements, each of which is journaled and logged.
+func (c *Ctx) ExceedsChangeBudget(n int) bool { return c.ExceedsBudget(n * 2 * readsPerWrite) }
+
+// ExceedsBudgetMidway is like ExceedsBudget for a step that may be abandoned after its first change. That is safe only
+// if its whole call is then rolled back, whereas a branch would repeat just the step.
+func (c *Ctx) ExceedsBudgetMidway() bool {
+	e := c.engine
+	e.abandoned = e.branches.running != nil && !e.branches.request.Limits.refusesSlowSteps() && c.maxElements > 0
+	return e.abandoned
 }
 
 // readsPerWrite is the number of elements that can be read in the time it takes to store one.

@@ -71,6 +71,7 @@ type Engine struct {
 
 	// Sagas and their locks.
 	branches branchTable
+	yielded  yieldedWork
 
 	// Clients that watch, block on or cache keys.
 	watches  watchTable
@@ -228,10 +229,11 @@ func (e *Engine) Run(f func(*Engine)) {
 	f(e)
 }
 
-// HandleMessage executes a request that arrived as a message. It always calls r.Done, either immediately or after the
-// request has waited for a lock. If the command panics, the client gets an error and the panic propagates to the
-// shard's supervisor.
-func (e *Engine) HandleMessage(r *Request) {
+// HandleMessage executes a request that arrived as a message. It calls r.Done, either immediately or after the request
+// has waited for a lock. If the command panics, the client gets an error and the panic propagates to the shard's
+// supervisor. HandleMessage returns false, without any effect, if the command needs the shard's own goroutine.
+func (e *Engine) HandleMessage(r *Request) (accepted bool) {
+	r.MaxElements = e.yielded.maxElements()
 	completed := false
 	defer func() {
 		if !completed {
@@ -243,6 +245,7 @@ func (e *Engine) HandleMessage(r *Request) {
 	if !waits {
 		r.Done()
 	}
+	return !waits || !e.abandoned
 }
 
 // fail completes r with an error reply after its command has panicked.
@@ -264,7 +267,9 @@ func (e *Engine) run(r *Request) {
 	}
 	c.engine, c.KS, c.Rand, c.Cfg = e, e.KS, e.rand, e.cfg
 	c.Args, c.Out, c.Name, c.Slice, c.maxElements = r.Args, r.Out, r.Cmd.FullName, nil, r.MaxElements
-	e.abandoned = false
+	if e.abandoned = r.MaxElements > 0 && len(r.Args) > InlineElements; e.abandoned {
+		return
+	}
 	if r.Key > 0 {
 		e.KS.KeyInSlot(&c.Key, r.DB, r.Slot, r.Args[r.Key])
 	} else {
@@ -286,7 +291,7 @@ func (e *Engine) run(r *Request) {
 	e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false
 	if e.abandoned {
 		e.Commands--
-		if e.KS.CountLookups {
+		if e.KS.CountLookups && r.Key > 0 {
 			e.KS.UncountHit()
 		}
 		return
@@ -355,7 +360,7 @@ func (e *Engine) waitIfLocked(r *Request) bool {
 	return true
 }
 
-// runAfterWait runs or refuses a request that has been waiting for a lock, and calls r.Done.
+// runAfterWait runs or refuses a request that has been waiting for a lock, and calls r.Done unless it is abandoned.
 func (e *Engine) runAfterWait(r *Request) {
 	completed := false
 	defer func() {
@@ -366,11 +371,14 @@ func (e *Engine) runAfterWait(r *Request) {
 	r.Refused = e.assignment.closed || e.assignment.rejectingWaiters || !e.servesKeyOf(r) ||
 		r.Admit != nil && !r.Admit()
 	if !r.Refused {
+		r.MaxElements = e.yielded.maxElements()
 		e.runStandalone(r)
 		e.outbox.finishCommand(r.Out)
 	}
 	completed = true
-	r.Done()
+	if r.Refused || !e.abandoned {
+		r.Done()
+	}
 }
 
 // AfterLock calls f when a command on the key would get its turn, or would be refused. That is at once unless the key
@@ -565,6 +573,7 @@ func (e *Engine) notify(k *keyspace.Key, name string, subkeys ...[]byte) {
 	}
 	if b := e.branches.running; b != nil {
 		b.events = append(b.events, event)
+		b.memory.locksAndEvents += eventBytes + len(event.Key) + argbuf.Size(event.Subkeys)
 		return
 	}
 	e.outbox.events = append(e.outbox.events, event)

@@ -14,6 +14,9 @@ const (
 	// Probation is for a request that was in flight at a node that failed. The request may have caused that failure, so
 	// it is retried only if it needs little memory and time. Ordinary commands never reach these limits.
 	Probation
+	// Batched is like Normal for the rounds of a batch. They fail if they are slow, so that the batch is split and its
+	// other calls do not wait for the slow one.
+	Batched
 	// Unlimited is for steps that copy each value only once. Their replies cannot be larger than the data, so they need
 	// no limit.
 	Unlimited
@@ -24,10 +27,8 @@ const (
 	// a limit derived from maxmemory.
 	DefaultMaxReply = 256 << 20
 	MinAutoMaxReply = 64 << 20
-	// Under Probation, probationReply limits the reply size in bytes, and probationElements is used as
-	// Request.MaxElements.
-	probationReply    = 1 << 20
-	probationElements = 1 << 14
+	// probationReply limits the reply size in bytes under Probation, which also limits a command to InlineElements.
+	probationReply = 1 << 20
 )
 
 // ReplyLimit returns the maximum reply size in bytes for class, or 0 for no limit. A nil Config has the default limit.
@@ -42,6 +43,9 @@ func (c *Config) ReplyLimit(class LimitClass) int {
 	}
 	return c.MaxReply
 }
+
+// refusesSlowSteps reports whether a step that exceeds InlineElements fails its saga.
+func (c LimitClass) refusesSlowSteps() bool { return c == Probation || c == Batched }
 
 // LimitError returns the error for a request that exceeds the limits of this class.
 func (c LimitClass) LimitError() reply.Error {
@@ -59,7 +63,7 @@ func (e *Engine) runRead(r *Request) {
 	out := r.Out
 	start, errs := len(out.Buf), out.Errs
 	if r.Limits == Probation {
-		r.MaxElements = probationElements
+		r.MaxElements = InlineElements
 	}
 	out.Limit(e.cfg.ReplyLimit(r.Limits))
 	hits, misses := e.KS.Lookups()
@@ -121,6 +125,10 @@ func (c *Ctx) MayPad(n int) bool {
 		e.reportMemory(1) // earlier commands of the same transaction have not been counted yet
 		if e.memory.node.Used()+int64(n+c.KS.JournaledBytes()) <= limit+max(limit/overshootDivisor, minOvershoot) {
 			return true
+		}
+		if c.KS.Journaling() {
+			c.Out.Error(reply.ErrCallMemory)
+			return false
 		}
 	}
 	c.Out.Error(reply.ErrOOM)

@@ -31,6 +31,8 @@ type Memory struct {
 	// FreeingShards and FreeingReplicas count the shards with deleted values whose memory has not been freed yet.
 	FreeingShards, FreeingReplicas atomic.Int64
 
+	// callOverhead and callGrowth are the sums of the fields of branchMemory.
+	callOverhead, callGrowth atomic.Int64
 	// Backlogs holds the changes that wait for the backup archive. They do not count toward maxmemory either.
 	Backlogs backlog.Pool
 }

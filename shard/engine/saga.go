@@ -3,9 +3,11 @@ package engine
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/txn"
 )
@@ -39,6 +41,8 @@ type SagaRequest struct {
 	Work           []Work // one entry per shard
 	// Limits selects the limit on the replies.
 	Limits LimitClass
+	// TimeSlice is that of the connection on which the request has arrived, if any. It is not sent to other nodes.
+	TimeSlice timeslice.Slice
 
 	// Txn identifies the attempt at its home; see package txn. In a RequestRun, it asks the shards to vote after their
 	// steps. In a RequestBegin, only Txn.Home is set.
@@ -194,7 +198,7 @@ type SagaResponse struct {
 // Clone returns a copy that shares no memory with r.
 func (r *SagaResponse) Clone() *SagaResponse {
 	clone := *r
-	clone.Out, clone.Ends, clone.Key = slices.Clone(r.Out), slices.Clone(r.Ends), slices.Clone(r.Key)
+	clone.Out, clone.Ends, clone.Key = bulk.Append(nil, r.Out), slices.Clone(r.Ends), slices.Clone(r.Key)
 	return &clone
 }
 
@@ -233,7 +237,8 @@ const (
 	ResponseKeyOffered
 	// ResponseInDoubt means that a key is locked by another saga whose home is not responding. This saga must abort.
 	ResponseInDoubt
-	// ResponseTooLarge means that the steps exceeded the request's limits. The saga must abort.
+	// ResponseTooLarge means that the steps exceeded the request's limits. The saga must abort. Out holds the
+	// error reply, or nothing if the error is that of LimitClass.LimitError.
 	ResponseTooLarge
 
 	// The coordinator's own node generates the remaining kinds when it cannot send a request. They describe the state

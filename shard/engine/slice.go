@@ -55,13 +55,14 @@ func NewReadSliceCommand(commands []Command) Command {
 	return Command{Spec: &readSliceSpec, Run: func(c *Ctx) {
 		from, _ := num.ParseInt(c.Args[2]) // both numbers come from a saga program and are valid
 		maxElements, _ := num.ParseInt(c.Args[3])
-		run, start := byName[string(c.Args[4])], len(c.Out.Buf)
+		c.Name = string(c.Args[4])
+		run, start := byName[c.Name], len(c.Out.Buf)
 		c.Args, c.Slice = c.Args[4:], &Slice{From: uint64(from), MaxElements: int(maxElements)}
 		c.Out.Buf = append(c.Out.Buf, make([]byte, SliceHeaderSize)...)
 		run(c)
 		binary.LittleEndian.PutUint64(c.Out.Buf[start:], c.Slice.Next)
 		c.Slice = nil
-		if from != 0 {
+		if from != 0 && !c.engine.abandoned {
 			c.KS.UncountHit()
 		}
 	}}

@@ -2,7 +2,9 @@ package engine
 
 import (
 	"slices"
+	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/timeslice"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/txn"
@@ -39,6 +41,11 @@ type Task struct {
 	DiscardReplies bool
 	// Limits selects the limit on the replies. The task shares that limit with earlier tasks through Outcome.Budget.
 	Limits LimitClass
+	// LateReplyBytes, if not nil, adds up the replies of the round's tasks that finish asynchronously, and that
+	// therefore cannot share a Budget.
+	LateReplyBytes *atomic.Int64
+	// TimeSlice is the time after which the task yields. The tasks of a round share it while they run synchronously.
+	TimeSlice timeslice.Slice
 	// Done, if not nil, is called under the shard's mailbox lock when a task finishes asynchronously, for example after
 	// Waiting.
 	Done func(*Task)
@@ -56,6 +63,8 @@ type Outcome struct {
 	Errs   uint64 // number of error replies in Out
 	Wrote  bool   // the saga has changed data on this shard
 	Timing Timing
+	// LimitError is the reason for the result TooLarge, unless it is that of LimitClass.LimitError.
+	LimitError reply.Error
 	// Budget is the remaining allowance for replies in Out. If it is the zero value, the task starts with the full
 	// limit.
 	Budget reply.Budget
@@ -85,8 +94,8 @@ const (
 	// Failed means that a step panicked or did not meet its Expectation.
 	Failed TaskResult = iota
 	Ran
-	// Waiting means that the task is blocked on locks. The shard has kept a copy, which will finish later and call
-	// Done.
+	// Waiting means that the task is blocked on locks or has yielded. The shard has kept a copy, which will finish
+	// later and call Done.
 	Waiting
 	// Rejected means that the shard cannot run the task for this attempt, although a new attempt may succeed. For
 	// example, the shard is not on this node, has a different epoch, has lost the attempt's changes, or is a home that
@@ -103,7 +112,7 @@ const (
 func (t *Task) CloneForSend() *Task {
 	clone := *t
 	clone.Work, clone.Out, clone.Ends, clone.async = t.clone(), nil, nil, true
-	clone.Budget = reply.Budget{}
+	clone.Budget, clone.TimeSlice = reply.Budget{}, timeslice.Slice{}
 	clone.Participants, clone.Voters = slices.Clone(t.Participants), slices.Clone(t.Voters)
 	if t.Message != nil {
 		clone.Message = t.Message.Clone()
@@ -119,6 +128,12 @@ func (t *Task) retain() *Task {
 	}
 	t.Result = Waiting
 	return t.CloneForSend()
+}
+
+// admitLateReply counts a reply of n bytes in LateReplyBytes, and reports whether the round can still be within its
+// limit, which it may exceed by one value of any size.
+func (t *Task) admitLateReply(n, limit int) bool {
+	return t.LateReplyBytes == nil || t.DiscardReplies || t.LateReplyBytes.Add(int64(min(n, limit))) <= 2*int64(limit)
 }
 
 func (t *Task) finish(r TaskResult) {

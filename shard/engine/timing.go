@@ -88,6 +88,9 @@ func (e *Engine) beginTiming(b *branch) {
 	if total == b.time.locks && since != 0 {
 		return
 	}
+	if b.time.locks > 0 { // The size of the request bounds the first locks.
+		b.memory.locksAndEvents += (total - b.time.locks) * lockBytes
+	}
 	b.time.locks, e.timing.LockedAt = total, e.KS.Now()
 	if stamp = max(stamp, e.KS.Now()-maxStampAge); since != 0 && stamp >= since {
 		e.timing.Stamp, b.time.stamp = stamp, max(b.time.stamp, stamp)

@@ -37,7 +37,7 @@ func (ks *Keyspace) ByteValue(k *Key, r data.Ref) ByteValue {
 // PutByteValue sets the key, whose current record is r, to a byte value of n zeros.
 func (ks *Keyspace) PutByteValue(k *Key, r data.Ref, kind Kind, n int, expiry int64) ByteValue {
 	v := ks.ByteValue(k, ks.put(k, r, tag(kind, Edited), n, otherKinds, expiry))
-	clear(v.val)
+	data.ClearValue(v.val)
 	return v
 }
 
@@ -84,11 +84,11 @@ func (v *ByteValue) Resize(n int) {
 	kept := min(n, oldLen)
 	v.reported = min(v.reported, kept)
 	v.addUndo(undoResize, kept, v.val[kept:])
-	ks.notify(func(o Observer, k *Key) { o.Resized(k, kept) }, v.key)
+	ks.notifyResized(v.key, kept)
 	newRef := ks.Arena.Resize(v.ref, n)
 	ks.updateRef(v.key, v.ref, newRef, ks.Arena.Expiry(newRef) != 0)
 	v.ref, v.val = newRef, ks.Arena.Val(newRef)
-	clear(v.val[kept:])
+	data.ClearValue(v.val[kept:])
 }
 
 // addUndo saves the bytes that start at the given offset, if there is a journal.
@@ -97,8 +97,8 @@ func (v *ByteValue) addUndo(kind undoKind, offset int, saved []byte) {
 	if j == nil {
 		return
 	}
-	j.savedBytes += len(k.Name) + len(saved)
 	if len(saved) >= largeUndo {
+		j.savedBytes += len(k.Name) + len(saved)
 		separate := &Journal{}
 		ks.AddUndo(func() { ks.restoreBytes(&separate.undo[0], separate) })
 		j = separate
@@ -106,13 +106,12 @@ func (v *ByteValue) addUndo(kind undoKind, offset int, saved []byte) {
 	j.add(undoEntry{kind: kind, hash: k.Hash, slot: k.Slot, db: k.DB, clock: uint32(offset)}, k.Name, saved)
 }
 
-// JournaledBytes returns the size of the replaced values and edited ranges that the current journal keeps. They do not
-// count toward the footprint.
+// JournaledBytes returns the Size of the current journal, or 0 if there is none.
 func (ks *Keyspace) JournaledBytes() int {
 	if ks.journal == nil {
 		return 0
 	}
-	return ks.journal.savedBytes
+	return ks.journal.Size()
 }
 
 // restoreBytes applies an entry that addUndo has made.
@@ -129,8 +128,8 @@ func (ks *Keyspace) restoreBytes(u *undoEntry, j *Journal) {
 // zeroBlockBytes is the unit in which putSparse leaves out zeros.
 const zeroBlockBytes = 64
 
-// putSparse is like put for a byte value. It leaves out the zeros, of which a new value mostly consists. No part
-// but the last is shorter than the key, because applying a part can copy the key.
+// putSparse is like put for a byte value or an edited string. It leaves out the zeros, of which a new value mostly
+// consists. No part but the last is shorter than the key, because applying a part can copy the key.
 func (w *writer) putSparse(k *Key, ref data.Ref) {
 	val := w.ks.Arena.Val(ref)
 	w.open(k, ref, 1)

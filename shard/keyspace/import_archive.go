@@ -120,7 +120,7 @@ func (imp *Import) hasInvalidBytes(r data.Ref) bool {
 	return imp.ks.IsByteValue(r) && !imp.makers[imp.ks.Kind(r)].Bytes(imp.ks.Arena.Val(r))
 }
 
-// mayPad accounts for n more zeros in a byte value, and reports whether they are within the memory limit.
+// mayPad accounts for n more zeros in a value, and reports whether they are within the memory limit.
 func (imp *Import) mayPad(n int) bool {
 	a := imp.archived
 	if a == nil || n <= 0 {

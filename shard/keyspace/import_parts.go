@@ -119,10 +119,14 @@ func (imp *Import) stringPart(op byte) bool {
 		imp.ks.Arena.Reserve(imp.ks.lookup(&imp.current.key), imp.in.index(maxText))
 		return true
 	}
-	from, part := imp.in.index(maxText), imp.in.byteString()
 	r := imp.ks.lookup(&imp.current.key)
-	oldLen := len(imp.ks.Arena.Val(r))
-	if op != opBytes || imp.in.failed || from > oldLen || from+len(part) > maxText {
+	from, part := imp.in.index(maxText), []byte(nil)
+	padding := from - len(imp.ks.Arena.Val(r))
+	valid := op == opResize && padding >= 0 && imp.mayPad(padding)
+	if op == opBytes {
+		part, valid = imp.in.byteString(), padding <= 0
+	}
+	if !valid || imp.in.failed || from+len(part) > maxText {
 		return false
 	}
 	t, to := imp.ks.Arena.Tag(r), from+len(part)

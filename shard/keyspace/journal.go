@@ -13,7 +13,7 @@ type Journal struct {
 	replaced    []garbage
 	shared      []data.SharedValue // previous contents of large strings
 	lastInserts *insertRun         // the most recent insertRun, or nil
-	savedBytes  int                // see JournaledBytes
+	savedBytes  int                // the memory that funcs retain
 	// created is the most recent large value created under this journal. Changes to its elements need no entries,
 	// because rolling back its key removes the whole value.
 	created Object
@@ -158,6 +158,19 @@ func (j *Journal) nameAndValue(u *undoEntry) (name, val []byte) {
 // Len returns the number of entries in j.
 func (j *Journal) Len() int { return len(j.undo) }
 
+// entryBytes and funcBytes estimate the memory of an entry and of the closure of an undoFunc, and sliceBytes is the
+// overhead of a saved list element.
+const (
+	entryBytes = 64
+	funcBytes  = 128
+	sliceBytes = 32
+)
+
+// Size estimates the memory that j keeps outside the footprint, in bytes.
+func (j *Journal) Size() int {
+	return len(j.undo)*entryBytes + len(j.funcs)*funcBytes + len(j.bytes) + j.savedBytes
+}
+
 // Empty reports whether j has no entries.
 func (j *Journal) Empty() bool { return len(j.undo) == 0 }
 
@@ -177,11 +190,11 @@ func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
 	}
 	u.existed, u.expiry, u.tag, u.clock = true, ks.Arena.Expiry(r), ks.Arena.Tag(r), ks.Arena.Clock(r)
 	val := ks.Arena.Val(r)
-	ks.journal.savedBytes += len(val)
 	if len(val) < largeUndo {
 		ks.journal.add(u, k.Name, val)
 		return
 	}
+	ks.journal.savedBytes += len(k.Name) + len(val)
 	if v, ok := ks.shareString(r); ok {
 		key, before := k.clone(), u // capturing u itself would move it to the heap for small values too
 		ks.journal.shared = append(ks.journal.shared, v)
@@ -229,7 +242,7 @@ func (ks *Keyspace) restore(u *undoEntry, j *Journal) {
 
 func (ks *Keyspace) journalObject(k *Key, r data.Ref) {
 	key, expiry, clock, o := k.clone(), ks.Arena.Expiry(r), ks.Arena.Clock(r), ks.Object(r)
-	ks.journal.savedBytes += int(o.link().heapBytes)
+	ks.journal.savedBytes += len(k.Name) + int(o.link().heapBytes)
 	ks.AddUndo(func() {
 		ks.erase(&key)
 		ks.PutObject(&key, 0, o, expiry)
@@ -250,6 +263,7 @@ func (ks *Keyspace) journalBytes(k *Key, r data.Ref, oldBytes []byte, from int) 
 	}
 	key, t, n := k.clone(), ks.Arena.Tag(r), len(ks.Arena.Val(r))
 	saved := append([]byte(nil), oldBytes...)
+	ks.journal.savedBytes += len(k.Name) + len(saved)
 	ks.AddUndo(func() {
 		ks.notify(Observer.Key, &key)
 		r := ks.lookup(&key)

@@ -80,7 +80,10 @@ func (ks *Keyspace) EditString(k *Key, r data.Ref, from, to int) []byte {
 		if ks.journal != nil {
 			ks.journalBytes(k, r, val[min(from, len(val)):min(to, len(val))], from)
 		}
-		ks.notifyBytes(k, min(from, len(val)), to)
+		if from > len(val) {
+			ks.notifyResized(k, len(val))
+		}
+		ks.notifyBytes(k, from, to)
 	}
 	if !ks.IsInt(r) {
 		ks.Arena.SetTag(r, tag(String, Edited))
@@ -91,7 +94,7 @@ func (ks *Keyspace) EditString(k *Key, r data.Ref, from, to int) []byte {
 	oldLen := len(val)
 	to = max(to, oldLen)
 	val = ks.resizeString(k, r, to)
-	clear(val[oldLen:])
+	data.ClearValue(val[oldLen:])
 	return val
 }
 
@@ -142,6 +145,7 @@ func (ks *Keyspace) Remove(k *Key, r data.Ref) {
 func (ks *Keyspace) Move(src *Key, r data.Ref, dst *Key) {
 	if ks.journal != nil {
 		oldKey, newKey := src.clone(), dst.clone()
+		ks.journal.savedBytes += len(src.Name) + len(dst.Name)
 		ks.AddUndo(func() { ks.Move(&newKey, ks.lookup(&newKey), &oldKey) })
 	}
 	ks.notifyRenamed(src, dst)
@@ -176,6 +180,7 @@ func (ks *Keyspace) SetExpiry(k *Key, r data.Ref, expiry int64) {
 	}
 	if ks.journal != nil {
 		key := k.clone()
+		ks.journal.savedBytes += len(k.Name)
 		ks.AddUndo(func() { ks.SetExpiry(&key, ks.lookup(&key), oldExpiry) })
 	}
 	ks.notify(Observer.Expiry, k)

@@ -23,8 +23,8 @@ type Observer interface {
 	Expiry(k *Key)
 	// Bytes reports that the bytes [from, to) of the key's string or byte value are about to be changed or appended.
 	Bytes(k *Key, from, to int)
-	// Resized reports that the key's byte value is about to be truncated or padded with zeros. kept is the smaller of
-	// its old and new lengths.
+	// Resized reports that the key's string or byte value is about to be truncated or padded with zeros. kept is the
+	// smaller of its old and new lengths.
 	Resized(k *Key, kept int)
 	// Renamed reports that a key's value and expiry are about to move to another key, which does not exist.
 	Renamed(from, to *Key)
@@ -127,6 +127,10 @@ func (ks *Keyspace) notifyBytes(k *Key, from, to int) {
 	}
 }
 
+func (ks *Keyspace) notifyResized(k *Key, kept int) {
+	ks.notify(func(o Observer, k *Key) { o.Resized(k, kept) }, k)
+}
+
 func (ks *Keyspace) notifyRenamed(from, to *Key) {
 	if len(ks.observers) == 0 {
 		return
@@ -183,7 +187,7 @@ func (ks *Keyspace) WillRemove(obj ListObject, i, n int) {
 		return
 	}
 	if ks.journal != nil {
-		saved := cloneElements(obj, i, n)
+		saved := ks.journal.cloneElements(obj, i, n)
 		ks.AddUndo(func() {
 			for at, val := range saved {
 				obj.InsertAt(ks, i+at, val)
@@ -203,7 +207,7 @@ func (ks *Keyspace) WillReplace(obj ListObject, i int, val []byte) {
 		return
 	}
 	if ks.journal != nil {
-		old := cloneElements(obj, i, 1)[0]
+		old := ks.journal.cloneElements(obj, i, 1)[0]
 		ks.AddUndo(func() { obj.ReplaceAt(ks, i, old) })
 	}
 	if k := ks.keyForObservers(obj); k != nil {
@@ -214,11 +218,12 @@ func (ks *Keyspace) WillReplace(obj ListObject, i int, val []byte) {
 	}
 }
 
-// cloneElements returns copies of n list elements, starting at index i.
-func cloneElements(obj ListObject, i, n int) [][]byte {
+// cloneElements returns copies of n list elements, starting at index i, and counts their memory.
+func (j *Journal) cloneElements(obj ListObject, i, n int) [][]byte {
 	clones := make([][]byte, 0, n)
 	obj.Items(i, func(text []byte) bool {
 		clones = append(clones, slices.Clone(text))
+		j.savedBytes += sliceBytes + len(text)
 		return len(clones) < n
 	})
 	return clones

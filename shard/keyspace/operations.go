@@ -50,7 +50,8 @@ const (
 	opBacklog = 23
 	// opStandbyPosition is followed by the argument of Keyspace.SetStandbyPosition.
 	opStandbyPosition = 24
-	// opResize is followed by the new length of the open byte value, which is truncated or padded with zeros.
+	// opResize is followed by the new length of the open byte value, which is truncated or padded with zeros, or of the
+	// open string, which is padded.
 	opResize = 25
 )
 

@@ -51,7 +51,7 @@ type keyChanges struct {
 	fullValue bool
 	expiry    bool
 	ranges    byteRanges // the changed parts of a string or byte value
-	resized   bool       // the length of a byte value has changed
+	resized   bool       // the value has been truncated or padded
 	kept      int        // the shortest length that it has had, if resized is set
 	before    span       // range of Recorder.oldValues that holds the old small collection, if it will be patched
 	elements  nameQueue  // changed elements of a table
@@ -404,7 +404,7 @@ func (r *Recorder) write(t *keyChanges) {
 	case ref == 0:
 		r.appendHeader(opDelete, &t.key)
 	case r.postpone != nil && r.postpone(t, ref):
-	case t.fullValue && ks.IsByteValue(ref):
+	case t.fullValue && (ks.IsByteValue(ref) || ks.mayBePadded(ref)):
 		r.putSparse(&t.key, ref)
 	case t.fullValue, t.object != nil && ks.Object(ref) != t.object, len(t.ranges) > 0 && ks.IsInt(ref),
 		t.before.to > 0 && !ks.IsPacked(ref):
@@ -423,6 +423,11 @@ func (r *Recorder) write(t *keyChanges) {
 	default:
 		r.writeParts(t, ref)
 	}
+}
+
+// mayBePadded reports whether record r holds a large string that may mostly consist of zeros.
+func (ks *Keyspace) mayBePadded(r data.Ref) bool {
+	return ks.Arena.Tag(r) == tag(String, Edited) && len(ks.Arena.Val(r)) >= largeStringBytes
 }
 
 // writeParts writes the changed elements of a large value, or the changed byte ranges of any other value.
@@ -449,7 +454,9 @@ func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 		}
 		val := ks.Arena.Val(ref)
 		if t.resized {
-			r.resize(t.kept)
+			if ks.IsByteValue(ref) { // Only replacing a string makes it shorter.
+				r.resize(t.kept)
+			}
 			r.resize(len(val))
 		}
 		for _, s := range t.ranges.merged() {

@@ -346,6 +346,9 @@ func (t *Table) Next() (w Waiter, ok bool) {
 	return Waiter{}, false
 }
 
+// Requeue undoes the call of Next that has just returned the command w.
+func (t *Table) Requeue(w Waiter) { t.enqueue(w) }
+
 // RemoveCommands removes all commands from their queues and returns their Run functions in order of arrival.
 func (t *Table) RemoveCommands() (runs []func()) {
 	var out []Waiter

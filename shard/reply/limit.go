@@ -1,20 +1,42 @@
 package reply
 
+import "bytes"
+
 // A short request can ask for a reply that is far larger than the whole data set, for example by naming one value many
 // times. The Writer bounds such replies, so commands need no checks of their own. Between Limit and EndLimit, it drops
 // whatever does not fit and records that the limit was exceeded. The code that set the limit then discards the
 // incomplete reply.
 
+// Undone ends the text of an error for a limit on work or memory that Redis does not have. A client that was written
+// for Redis does not expect such an error, so it undoes the whole transaction or script, and becomes its reply.
+const Undone = "; nothing was done"
+
+// LimitError returns the error in out if that is a single reply whose text ends with Undone, and "" otherwise.
+func LimitError(out []byte) Error {
+	if len(out) == 0 || out[0] != '-' {
+		return ""
+	}
+	return undoneError(out)
+}
+
+func undoneError(out []byte) Error {
+	if !bytes.HasSuffix(out, []byte(Undone+"\r\n")) || bytes.IndexByte(out, '\n') < len(out)-1 {
+		return ""
+	}
+	return Error(out[1 : len(out)-2])
+}
+
 const (
+	// ErrCallMemory is the response to a call that exceeds its budget for memory.
+	ErrCallMemory Error = "OOM the command, transaction or script needs too much memory beyond 'maxmemory'" + Undone
 	// ErrTooLarge is the response to a command whose reply exceeds the limit.
-	ErrTooLarge Error = "ERR reply exceeds maximum allowed size (proto-max-reply-len); nothing was done"
+	ErrTooLarge Error = "ERR reply exceeds maximum allowed size (proto-max-reply-len)" + Undone
 	// ErrNotRetried replaces ErrTooLarge for a command that exceeds the tighter limits of a retry after a node failure.
 	ErrNotRetried Error = "ERR the node that was executing this command failed, and the command is too " +
-		"expensive to be " +
-		"retried automatically; nothing was done"
+		"expensive to be retried automatically" + Undone
 	// ErrPatternTooComplex is the response to a pattern for which glob.TooComplex is true.
 	ErrPatternTooComplex Error = "ERR pattern is too complex: the part after a '*', or all classes and repeated '*' " +
-		"together, exceed 512 bytes"
+		"together, exceed 512 bytes" + Undone
 )
 
 // Budget is the state of a Writer's size limit. The zero value is unlimited. A Budget can be copied to another Writer

@@ -241,6 +241,6 @@ func (w *Writer) Verbatim(format string, text []byte) {
 // Raw appends replies that are already encoded.
 func (w *Writer) Raw(b []byte) {
 	if w.admit(len(b)) {
-		w.Buf = append(w.Buf, b...)
+		w.Buf = bulk.Append(w.Buf, b)
 	}
 }

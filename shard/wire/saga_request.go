@@ -220,7 +220,9 @@ func (p *SagaRequestParser) parseWork(in *reader, table *command.Table) {
 		}
 		w.Locks = p.locks[from:len(p.locks):len(p.locks)]
 		from = len(p.steps)
-		for range in.count(minStep) {
+		steps := in.count(minStep)
+		p.steps = slices.Grow(p.steps, steps)
+		for range steps {
 			p.steps = append(p.steps, engine.SagaStep{})
 			in.step(&p.steps[len(p.steps)-1], table)
 		}

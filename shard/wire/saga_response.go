@@ -23,8 +23,10 @@ func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
 		for _, end := range resp.Ends {
 			dst = binary.AppendUvarint(dst, uint64(end))
 		}
-	case engine.ResponseFailed, engine.ResponseRejected, engine.ResponseInDoubt, engine.ResponseTooLarge:
+	case engine.ResponseFailed, engine.ResponseRejected, engine.ResponseInDoubt:
 		dst = binary.AppendUvarint(dst, uint64(resp.Round))
+	case engine.ResponseTooLarge:
+		dst = appendBytes(binary.AppendUvarint(dst, uint64(resp.Round)), resp.Out)
 	case engine.ResponseBegun:
 		dst = appendTxnID(dst, resp.Txn)
 	case engine.ResponseKeyOffered:
@@ -49,8 +51,10 @@ func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) erro
 	switch resp.Kind {
 	case engine.ResponseRan:
 		in.ranResponse(resp)
-	case engine.ResponseFailed, engine.ResponseRejected, engine.ResponseInDoubt, engine.ResponseTooLarge:
+	case engine.ResponseFailed, engine.ResponseRejected, engine.ResponseInDoubt:
 		resp.Round = uint32(in.upTo(1<<32 - 1))
+	case engine.ResponseTooLarge:
+		resp.Round, resp.Out = uint32(in.upTo(1<<32-1)), in.bytes()
 	case engine.ResponseBegun:
 		if resp.Txn = in.txnID(); resp.Txn.IsZero() || resp.Txn.Home >= shards {
 			in.fail()

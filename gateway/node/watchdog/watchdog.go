@@ -41,8 +41,9 @@ type Watchdog struct {
 
 // probe tracks the function that was last posted to a loop or shard. At most one is outstanding.
 type probe struct {
-	pending atomic.Bool
-	waited  int
+	pending  atomic.Bool
+	waited   int
+	progress uint64 // see shard.Handle.Progress
 }
 
 // Loops lists a group of event loops. It is called before each round of probes.
@@ -92,26 +93,30 @@ func (w *Watchdog) run(clients, replication Loops, shared func() bool) {
 func (w *Watchdog) probeAll(clients, replication Loops) {
 	w.worst, w.waited = "", 0
 	for i, post := range clients() {
-		w.probe("event loop "+strconv.Itoa(i), post)
+		w.probe("event loop "+strconv.Itoa(i), 0, post)
 	}
 	if replication != nil {
 		for _, post := range replication() {
-			w.probe("the replication event loop", post)
+			w.probe("the replication event loop", 0, post)
 		}
 	}
 	for i, h := range w.shards.Local() {
-		w.probe("shard "+strconv.Itoa(i), func(f func()) bool {
+		w.probe("shard "+strconv.Itoa(i), h.Progress(), func(f func()) bool {
 			h.Ping(f)
 			return true
 		})
 	}
 }
 
-func (w *Watchdog) probe(name string, post eventloop.PostFunc) {
+// probe checks one loop or shard. A change in progress shows that it is not stalled, however long its queue is.
+func (w *Watchdog) probe(name string, progress uint64, post eventloop.PostFunc) {
 	p := w.probes[name]
 	if p == nil {
 		p = &probe{}
 		w.probes[name] = p
+	}
+	if progress != p.progress {
+		p.progress, p.waited = progress, 0
 	}
 	if p.pending.Swap(true) {
 		if p.waited++; p.waited > w.waited {

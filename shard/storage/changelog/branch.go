@@ -14,7 +14,18 @@ type Branch struct {
 	saga       *sagaChanges // the saga's changes on all shards of the node; nil if this shard has none
 	keys       touchedKeys
 	prev, next *Branch // links of the list Shard.branches
+	size       int     // see Size
 }
+
+// Committing a change takes copiesAtCommit times its size: in the saga's buffer, in the record, and on its way to the
+// replicas. Each part takes partBytes more.
+const (
+	copiesAtCommit = 3
+	partBytes      = 128
+)
+
+// Size estimates the memory that the branch's changes need until they have been committed, in bytes.
+func (b *Branch) Size() int { return b.size }
 
 // recorders is shared by all shards, so that a saga that visits many shards finds its recorder in the CPU cache.
 var recorders = sync.Pool{New: func() any { return keyspace.NewDetachedRecorder(nil) }}
@@ -34,6 +45,7 @@ func (s *Shard) EndSaga(b *Branch, id Saga) {
 	r, isNew := s.detachSagaRecorder(b), b.saga == nil
 	if ops := r.Drain(); len(ops) > 0 {
 		s.log.addSagaChanges(b, id, s.part(ops))
+		b.size += copiesAtCommit*len(ops) + partBytes
 	}
 	recycleRecorder(r)
 	switch {
@@ -165,7 +177,7 @@ func (b *Branch) unlink(s *Shard) {
 	} else {
 		s.branches = b.next
 	}
-	b.saga, b.prev, b.next = nil, nil, nil
+	b.saga, b.prev, b.next, b.size = nil, nil, nil, 0
 }
 
 // Prefetch starts loading one level of the memory that EndSaga or Commit needs. depth, starting at 1, is the number of

@@ -14,15 +14,20 @@ import (
 func (s *Shard) Stage(b *Branch, id Saga) {
 	attempt := txn.Attempt{Saga: id.ID, Number: id.Attempt}
 	reference := keyspace.AppendStaged(nil, attempt)
+	size := b.size
 	chunk := bytes.TrimPrefix(s.TakeChanges(nil, b), reference)
 	s.log.Expedite(s.LogTableChanges(s.ks.Txns.Stage(attempt, chunk)))
 	s.log.addSagaChanges(b, id, s.part(reference))
 	b.link(s)
+	b.size = size - (copiesAtCommit-1)*len(chunk) // A staged chunk is kept once.
 }
 
 // DiscardSagaChanges forgets the changes since BeginSaga, which must be those of a rollback. That saves encoding the
 // restored values.
 func (s *Shard) DiscardSagaChanges() { s.sagaRecorder.Discard() }
+
+// DiscardChanges is like DiscardSagaChanges for an inline transaction that has been rolled back.
+func (s *Shard) DiscardChanges() { s.commandRecorder.Discard() }
 
 const (
 	// maxThrottledBytes is how far Throttle lets the log run ahead of its commit position.

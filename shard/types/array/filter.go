@@ -2,6 +2,7 @@ package array
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/data/glob"
@@ -28,7 +29,7 @@ const (
 	errTooManyPredicates reply.Error = "ERR too many predicates, maximum is 250"
 	errRegexEmpty        reply.Error = "ERR regular expression is empty"
 	errRegexTooLong      reply.Error = "ERR regular expression is too long, maximum is 2048 bytes"
-	errTooComplex        reply.Error = "ERR regular expression is too complex"
+	errTooComplex        reply.Error = "ERR regular expression is too complex" + reply.Undone
 )
 
 type predicateKind int
@@ -86,7 +87,9 @@ func (f *filter) compile() reply.Error {
 		case p.kind == byRegex:
 			f.grant(stepsPerPatternByte * len(p.pattern))
 			var err error
-			if p.re, err = regex.Compile(p.pattern, f.nocase, &f.budget); err != nil {
+			if p.re, err = regex.Compile(p.pattern, f.nocase, &f.budget); errors.Is(err, regex.ErrBudget) {
+				return errTooComplex
+			} else if err != nil {
 				return reply.Error("ERR " + err.Error())
 			}
 		case p.kind != byGlob && f.nocase:

@@ -57,12 +57,12 @@ func growToBit(c *engine.Ctx, last int64) (val []byte, grew, ok bool) {
 	n := int(last>>3) + 1
 	var scratch [20]byte
 	oldLen := len(text(c, r, &scratch))
-	if !c.MayPad(n - oldLen) {
+	if !str.MayGrow(c, oldLen, n) {
 		return nil, false, false
 	}
 	if r == 0 {
 		val = c.KS.PutString(&c.Key, 0, keyspace.Edited, n, 0)
-		clear(val)
+		data.ClearValue(val)
 		return val, true, true
 	}
 	return str.Edit(c, r, n, n), n > oldLen, true

@@ -51,6 +51,9 @@ func stepSwapDB(c *engine.Ctx) {
 var stepKeysSpec = shardStep(286, "~keys", 2, command.ReadOnly)
 
 func stepKeys(c *engine.Ctx) {
+	if c.ExceedsBudget(c.KS.Len(int(c.Key.DB))) {
+		return
+	}
 	start := len(c.Out.Buf)
 	c.Out.ArrayAt(start, c.Engine().WriteKeys(c.Out, int(c.Key.DB), c.Args[1]))
 }
@@ -70,7 +73,7 @@ var stepScanSpec = shardStep(296, "~scan", -5, command.ReadOnly)
 func stepScan(c *engine.Ctx) {
 	pos, okPos := c.Int(1)
 	count, okCount := c.Int(2)
-	if !okPos || !okCount {
+	if !okPos || !okCount || c.ExceedsBudget(min(int(count), c.KS.Len(int(c.Key.DB)))) {
 		return
 	}
 	pattern, kind := c.Args[3], c.Args[4]

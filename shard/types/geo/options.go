@@ -22,7 +22,7 @@ const (
 	errSearchWith     reply.Error = "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 	errVertexCount    reply.Error = "ERR invalid number of vertices"
 	errFewVertices    reply.Error = "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices"
-	errManyVertices   reply.Error = "ERR GEOSEARCH BYPOLYGON may have at most 10000 vertices"
+	errManyVertices   reply.Error = "ERR GEOSEARCH BYPOLYGON may have at most 10000 vertices" + reply.Undone
 	errCenterRequired             = "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for "
 	errShapeRequired              = "ERR exactly one of BYRADIUS and BYBOX can be specified for "
 )

@@ -70,6 +70,7 @@ func hrandfieldCount(c *engine.Ctx) {
 		c.Out.Array(0)
 	case !distinct:
 		h.writeWithRepeats(&w, n)
+	case sample.ExceedsBudget(c, n, h.Len()):
 	case n >= int64(h.Len()):
 		w.header(h.Len())
 		h.Each(func(field, value Value) bool {

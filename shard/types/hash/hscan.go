@@ -54,6 +54,9 @@ func hscan(c *engine.Ctx) {
 		scan.WriteOnlyPage(c, func() int { return h.writeMatching(c, &opts) })
 		return
 	}
+	if opts.ExceedsBudget(c, h.dict.Table()) {
+		return
+	}
 	next, found := opts.ScanTable(c, h.dict.Table(), cursor)
 	if h.hidden > 0 {
 		found = slices.DeleteFunc(found, h.hides)

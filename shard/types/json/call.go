@@ -32,6 +32,8 @@ const (
 	editWork     = 8
 	// bytesPerRead is how many bytes of a document or an argument count as one read; see engine.Ctx.ExceedsBudget.
 	bytesPerRead = 32
+	// pathByteCost is the number of those bytes that parsing one byte of a path is worth.
+	pathByteCost = 8
 )
 
 // call is one execution of a command. Its buffers are reused by later calls.
@@ -149,6 +151,9 @@ func (c *call) openExisting(pathIndex int) error {
 }
 
 func (c *call) setPath(text []byte) error {
+	if err := c.charge(len(text) * pathByteCost); err != nil {
+		return err
+	}
 	if !utf8.Valid(text) {
 		return errNotUTF8
 	}

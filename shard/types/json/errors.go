@@ -27,8 +27,8 @@ const (
 
 // RedisJSON has no limits that correspond to these errors.
 const (
-	errTooLarge   commandError = "ERR the JSON document would exceed proto-max-bulk-len"
-	errTooComplex commandError = "ERR the path needs too much work for this document"
+	errTooLarge   commandError = "ERR the JSON document would exceed proto-max-bulk-len" + reply.Undone
+	errTooComplex commandError = "ERR the path needs too much work for this document" + reply.Undone
 )
 
 // errAbandoned ends a command without a reply, so that it runs again off the event loop; see engine.Ctx.ExceedsBudget.

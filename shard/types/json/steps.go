@@ -84,6 +84,9 @@ func setStep(c *call) error {
 	if len(c.Args) == 1+MsetWidth {
 		return c.set(msetEvent)
 	}
+	if c.ExceedsBudgetMidway() {
+		return errAbandoned
+	}
 	if err := c.load(); err != nil {
 		return err
 	}

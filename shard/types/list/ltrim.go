@@ -34,6 +34,9 @@ func ltrim(c *engine.Ctx) {
 		return
 	}
 	if r != 0 {
+		if _, kept := span(start, stop, l.Len()); kept > 0 && c.ExceedsBudget(l.Len()-kept) {
+			return
+		}
 		trim(c, &l, start, stop)
 	}
 	c.Out.OK()

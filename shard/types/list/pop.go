@@ -76,6 +76,7 @@ func pop(c *engine.Ctx, side end) {
 		c.Out.Null()
 	case n == 0:
 		c.Out.Array(0)
+	case c.ExceedsBudget(int(min(n, int64(l.Len())))):
 	case hasCount:
 		popArray(c, &l, side, n)
 	default:

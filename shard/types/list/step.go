@@ -26,13 +26,19 @@ func popFirst(c *engine.Ctx) {
 	if !ok || r == 0 {
 		return
 	}
+	n := int64(1)
+	if len(c.Args) > 3 {
+		n, _ = num.ParseInt(c.Args[3])
+	}
+	if c.ExceedsBudget(int(min(n, int64(l.Len())))) {
+		return
+	}
 	c.Out.Array(2)
 	c.Out.Bulk(c.Key.Name)
 	if len(c.Args) == 3 {
 		popOne(c, &l, parseEnd(c.Args[2]))
 		return
 	}
-	n, _ := num.ParseInt(c.Args[3])
 	popArray(c, &l, parseEnd(c.Args[2]), n)
 }
 

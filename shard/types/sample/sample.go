@@ -62,6 +62,11 @@ func Start(c *engine.Ctx, n int64) (d Draws, ok bool) {
 	return Draws{out: c.Out, remaining: count}, true
 }
 
+// ExceedsBudget is engine.Ctx.ExceedsBudget for selecting up to n distinct elements out of size.
+func ExceedsBudget(c *engine.Ctx, n int64, size int) bool {
+	return c.ExceedsBudget(int(min(n, int64(size))) * drawFactor)
+}
+
 // Next reports whether another element should be drawn.
 func (d *Draws) Next() bool {
 	d.remaining--

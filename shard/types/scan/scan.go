@@ -69,6 +69,11 @@ func (o *Options) Matches(element []byte) bool {
 	return o.pattern == nil || glob.Match(o.pattern, element, false)
 }
 
+// ExceedsBudget is engine.Ctx.ExceedsBudget for ScanTable.
+func (o *Options) ExceedsBudget(c *engine.Ctx, t *data.Table) bool {
+	return c.ExceedsBudget(int(min(o.Count, int64(t.Len()))))
+}
+
 // ScanTable scans one page of t, starting at cursor. It returns the next cursor, which is 0 at the end, and the
 // matching records.
 func (o *Options) ScanTable(c *engine.Ctx, t *data.Table, cursor uint64) (next uint64, found []data.Ref) {

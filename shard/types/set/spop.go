@@ -75,8 +75,11 @@ func spopCount(c *engine.Ctx) {
 		c.Out.Set(0)
 		return
 	}
-	c.Changed(engine.NotifySet, "spop")
 	size := int64(s.Len())
+	if c.ExceedsChangeBudget(int(min(n, size))) {
+		return
+	}
+	c.Changed(engine.NotifySet, "spop")
 	switch {
 	case n >= size:
 		c.Out.Set(int(size))

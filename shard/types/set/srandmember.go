@@ -62,6 +62,7 @@ func srandmemberCount(c *engine.Ctx) {
 		c.Out.Array(0)
 	case !distinct:
 		s.writeWithRepeats(c, n)
+	case sample.ExceedsBudget(c, n, s.Len()):
 	case n >= int64(s.Len()):
 		c.Out.Array(s.Len())
 		writeAll(c, &s)

@@ -50,6 +50,9 @@ func sscan(c *engine.Ctx) {
 		scan.WriteOnlyPage(c, func() int { return s.writeMatching(c, &opts) })
 		return
 	}
+	if opts.ExceedsBudget(c, s.dict.Table()) {
+		return
+	}
 	next, found := opts.ScanTable(c, s.dict.Table(), cursor)
 	scan.WriteHeader(c, next, len(found))
 	for _, r := range found {

@@ -60,7 +60,7 @@ const (
 
 // ErrTooMuchWork is the error for a command that exceeds MaxWork.
 const ErrTooMuchWork reply.Error = "ERR the command needs too much work for a sketch of this size; " +
-	"split it into smaller commands"
+	"split it into smaller commands" + reply.Undone
 
 // HashWork returns the work of finding an item's counter in each of depth rows.
 func HashWork(item []byte, depth int) int { return depth * (1 + len(item)/hashedBytesPerElement) }

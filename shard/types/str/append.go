@@ -65,6 +65,6 @@ func Edit(c *engine.Ctx, r data.Ref, from, to int) []byte {
 	var scratch [maxIntText]byte
 	text := c.StringBytes(r, &scratch)
 	val := c.KS.PutString(&c.Key, r, keyspace.Edited, max(to, len(text)), c.KS.Expiry(r))
-	clear(val[copy(val, text):])
+	data.ClearValue(val[copy(val, text):])
 	return val
 }

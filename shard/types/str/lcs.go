@@ -53,6 +53,14 @@ func (l *LCS) Cost() int {
 	return (len(l.a)*(wordsFor(len(l.b))+1) + len(l.b)) / wordsPerElementCost
 }
 
+// Memory returns the size in bytes of the table that Write allocates.
+func (l *LCS) Memory() int {
+	if l.wantLength {
+		return 8 * wordsFor(len(l.b))
+	}
+	return 8 * wordsFor(len(l.b)) * len(l.a)
+}
+
 // Write computes the result and writes the reply.
 func (l *LCS) Write(out *reply.Writer) {
 	table := newLCSTable(l.a, l.b, !l.wantLength)

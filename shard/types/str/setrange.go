@@ -2,6 +2,7 @@ package str
 
 import (
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
@@ -47,17 +48,24 @@ func setrange(c *engine.Ctx) {
 		c.Out.Int(int64(size))
 		return
 	}
-	if !checkLength(c, offset, len(patch)) || !c.MayPad(int(offset)-size) {
+	if !checkLength(c, offset, len(patch)) || !MayGrow(c, size, int(offset)) {
 		return
 	}
 	from, to := int(offset), int(offset)+len(patch)
 	if r == 0 {
 		val := c.KS.PutString(&c.Key, 0, keyspace.Edited, to, 0)
-		clear(val[:from])
+		data.ClearValue(val[:from])
 		copy(val[from:], patch)
 	} else {
 		copy(Edit(c, r, from, to)[from:], patch)
 	}
 	c.Changed(engine.NotifyString, "setrange")
 	c.Out.Int(int64(max(size, to)))
+}
+
+// MayGrow reports whether a string of size bytes may be padded to n bytes. If not, the handler must return, because an
+// error has been written or the command has exceeded its budget.
+func MayGrow(c *engine.Ctx, size, n int) bool {
+	const bytesPerElementCost = 64
+	return c.MayPad(n-size) && !c.ExceedsBudget((n-size)/bytesPerElementCost)
 }

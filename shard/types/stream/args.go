@@ -123,7 +123,8 @@ func errNoGroupForKey(key, group []byte) reply.Error {
 const MaxName = 1024
 
 // ErrLongName is the reply to a name longer than MaxName.
-const ErrLongName reply.Error = "ERR the name of a consumer group or consumer may have at most 1024 bytes"
+const ErrLongName reply.Error = "ERR the name of a consumer group or consumer may have at most 1024 bytes" +
+	reply.Undone
 
 // checkName reports whether argument i is a valid group or consumer name, and writes the error if it is not.
 func checkName(c *engine.Ctx, i int) bool {

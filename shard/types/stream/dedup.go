@@ -21,7 +21,7 @@ const (
 
 // errLongProducer is the reply to a producer's name that is longer than MaxName. The undo journal and the replication
 // log repeat the name for each of the producer's records.
-const errLongProducer reply.Error = "ERR a producer ID may have at most 1024 bytes"
+const errLongProducer reply.Error = "ERR a producer ID may have at most 1024 bytes" + reply.Undone
 
 // dedupState holds a stream's deduplication settings and counters.
 type dedupState struct {

@@ -57,7 +57,7 @@ func read(c *engine.Ctx) {
 	case s == nil || !s.hasEntriesAfter(after):
 	case string(c.Args[2]) == LastEntry:
 		s.entries.writeRange(c.Out, ID{}, maxID, true, 1)
-	default:
+	case !c.ExceedsBudget(s.entries.estimate(after, maxID, countArg(c)) * entryCost):
 		from, _ := after.Next()
 		s.entries.writeRange(c.Out, from, maxID, false, countArg(c))
 	}
@@ -94,11 +94,17 @@ func readGroup(c *engine.Ctx) {
 		c.Out.Error(errNoGroupRead(c.Args[1], c.Args[4]))
 		return
 	}
-	r := groupRead{s: s, g: g, consumer: s.markSeen(c, g, c.Args[5]), limit: countArg(c)}
+	r := groupRead{s: s, g: g, limit: countArg(c)}
 	r.parseOptions(c.Args[6:])
-	start := len(c.Out.Buf)
+	after, _ := ParseID(c.Args[2], 0)
 	// Redis represents ">" as the greatest ID, so that ID also requests new entries.
-	if after, _ := ParseID(c.Args[2], 0); string(c.Args[2]) != NewEntries && after != maxID {
+	isNew := string(c.Args[2]) == NewEntries || after == maxID
+	if r.exceedsBudget(c, isNew) {
+		return
+	}
+	r.consumer = s.markSeen(c, g, c.Args[5])
+	start := len(c.Out.Buf)
+	if !isNew {
 		r.readPending(c, after)
 		c.Out.ArrayAt(start, int(r.n))
 		return

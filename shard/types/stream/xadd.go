@@ -98,7 +98,7 @@ func xadd(c *engine.Ctx) {
 		return
 	}
 	s, ok := find(c)
-	if !ok {
+	if !ok || o.trim.exceedsBudget(c, s) {
 		return
 	}
 	if o.producer != nil && o.iid == nil {

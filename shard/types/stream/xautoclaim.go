@@ -89,6 +89,9 @@ func xautoclaim(c *engine.Ctx) {
 		c.Out.Error(errAutoMemory)
 		return
 	}
+	if c.ExceedsChangeBudget(atMost(cl.group.pending.n, count)) {
+		return
+	}
 	cl.minIdle, cl.justID = idle, justID
 	cl.consumer = cl.s.markSeen(c, cl.group, c.Args[3])
 	cl.autoClaim(c, from, count)

@@ -289,7 +289,7 @@ func xgroupDestroy(c *engine.Ctx) {
 	case !ok:
 	case g == nil:
 		c.Out.Int(0)
-	default:
+	case !c.ExceedsChangeBudget(g.pending.n + len(g.consumers)):
 		s.destroyGroup(g)
 		c.Out.Int(1)
 		metadataChanged(c, "xgroup-destroy")
@@ -317,6 +317,9 @@ func xgroupDelconsumer(c *engine.Ctx) {
 	pending := 0
 	if cons := g.consumer(c.Args[4]); cons != nil {
 		pending = cons.pending.n
+		if c.ExceedsChangeBudget(pending) {
+			return
+		}
 		s.removeConsumer(g, cons)
 		metadataChanged(c, "xgroup-delconsumer")
 	}

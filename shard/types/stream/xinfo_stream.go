@@ -72,6 +72,13 @@ func xinfoStream(c *engine.Ctx) {
 			count = defaultFullCount
 		}
 	}
+	listed := atMost(s.entries.n, count)
+	for _, g := range s.groups {
+		listed += len(g.consumers) + 2*atMost(g.pending.n, count)
+	}
+	if c.ExceedsBudget(listed * entryCost) {
+		return
+	}
 	s.writeInfo(c.Out, c.StreamTime(), 2)
 	c.Out.BulkString("entries")
 	s.entries.writeRange(c.Out, ID{}, maxID, false, count)

@@ -60,7 +60,8 @@ func xpending(c *engine.Ctx) {
 		c.Out.Error(errNoGroup(c.Args[1], c.Args[2]))
 	case len(c.Args) == 3:
 		writeSummary(c.Out, g)
-	default:
+	case f.minIdle > 0 && c.ExceedsBudget(g.pending.n):
+	case !c.ExceedsBudget(atMost(g.pending.n, f.count) * entryCost):
 		f.write(c, g)
 	}
 }

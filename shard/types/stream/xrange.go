@@ -59,7 +59,7 @@ func replyRange(c *engine.Ctx, from, to int, reverse bool) {
 		c.Out.Array(0)
 	case count == 0: // as in Redis, COUNT 0 gives a null rather than an empty array
 		c.Out.NullArray()
-	default:
+	case !c.ExceedsBudget(s.entries.estimate(first, last, count) * entryCost):
 		s.entries.writeRange(c.Out, first, last, reverse, max(count, 0))
 	}
 }

@@ -62,7 +62,7 @@ func xtrim(c *engine.Ctx) {
 		return
 	}
 	s, ok := find(c)
-	if !ok {
+	if !ok || t.exceedsBudget(c, s) {
 		return
 	}
 	removed := int64(0)

@@ -53,7 +53,7 @@ const (
 	// errIncrement has the same run of spaces in RedisBloom.
 	errIncrement reply.Error = "TopK: increment must be an integer greater or equal to 0" +
 		"                            and smaller or equal to 100,000"
-	errFull reply.Error = "ERR the top-k list would exceed the maximum allowed size (proto-max-bulk-len)"
+	errFull reply.Error = "ERR the top-k list would exceed the maximum allowed size (proto-max-bulk-len)" + reply.Undone
 )
 
 // decayWork is the work of lowering a bucket's count once.

@@ -241,6 +241,9 @@ func popMany(c *engine.Ctx) {
 	}
 	side := popEnd(c.ArgIs(2, MaxArg))
 	w := z.popWindow(side, count)
+	if c.ExceedsChangeBudget(w.N) {
+		return
+	}
 	c.Out.Array(2)
 	c.Out.Bulk(c.Args[1])
 	c.Out.Array(w.N)

@@ -67,6 +67,9 @@ func pop(c *engine.Ctx, side popEnd) {
 		return
 	}
 	w := z.popWindow(side, count)
+	if c.ExceedsChangeBudget(w.N) {
+		return
+	}
 	if len(c.Args) == 3 {
 		writeWindow(c, &z, w, bool(side), true)
 	} else {

@@ -73,6 +73,7 @@ func zrandmemberCount(c *engine.Ctx) {
 		c.Out.Array(0)
 	case !distinct:
 		writeWithRepeats(c, &z, count, withScores)
+	case sample.ExceedsBudget(c, count, z.Len()):
 	case count >= int64(z.Len()): // like Redis, return the whole set in descending order
 		writeWindow(c, &z, Window{0, z.Len()}, true, withScores)
 	case sample.PreferDraws(int(count), z.Len()):

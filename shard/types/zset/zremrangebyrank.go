@@ -36,9 +36,6 @@ func zremrangebyrank(c *engine.Ctx) {
 	removeWindow(c, "zremrangebyrank", func(z ZSet) Window { return z.rankWindow(start, stop, false) })
 }
 
-// removalCost is the cost of removing one element, measured in element reads.
-const removalCost = 8
-
 // removeWindow removes the elements that selectWindow returns, and replies with the number removed.
 func removeWindow(c *engine.Ctx, event string, selectWindow func(ZSet) Window) {
 	z, r, ok := find(c)
@@ -47,7 +44,7 @@ func removeWindow(c *engine.Ctx, event string, selectWindow func(ZSet) Window) {
 	}
 	var w Window
 	if r != 0 {
-		if w = selectWindow(z); c.ExceedsBudget(w.N * removalCost) {
+		if w = selectWindow(z); c.ExceedsChangeBudget(w.N) {
 			return
 		}
 	}

@@ -83,6 +83,9 @@ func scanPack(c *engine.Ctx, o *scan.Options, p listpack.Pack) {
 // scanLarge replies with one page of a large sorted set. As in Redis, the scores have 17 digits, and are bulk
 // strings in both RESP2 and RESP3.
 func scanLarge(c *engine.Ctx, o *scan.Options, l *large, cursor uint64) {
+	if o.ExceedsBudget(c, &l.members) {
+		return
+	}
 	next, found := o.ScanTable(c, &l.members, cursor)
 	scan.WriteHeader(c, next, len(found)*valuesPerMember(o))
 	var scratch [num.MaxDoubleLen]byte
