@@ -21,8 +21,8 @@ const (
 	// conditions on every value.
 	baseWork    = 1 << 22
 	workPerByte = 16
-	// stepWork replaces baseWork for each key of JSON.MGET and JSON.MSET, which takes only a few bytes to request.
-	stepWork = 1 << 12
+	// Each pathBytesPerWork bytes of its longest path add one to workPerByte, because they can be further conditions.
+	pathBytesPerWork = 2
 	// workPerArg lets a command have any number of simple paths.
 	workPerArg = 1 << 11
 	// maxWork takes about a second. Beyond it, a command may only do what reading its document twice takes.
@@ -44,11 +44,11 @@ type call struct {
 	size  int            // of the document before the command, in bytes
 	paged *pagedDocument // nil unless the document is paged
 
-	path     jsonpath.Path
-	pathErr  error // is reported only once the path is needed, because a missing key takes precedence
-	matcher  jsonpath.Matcher
-	isQuick  bool // The matcher has only been given quickWork so far.
-	baseWork int
+	path      jsonpath.Path
+	pathErr   error // is reported only once the path is needed, because a missing key takes precedence
+	matcher   jsonpath.Matcher
+	isQuick   bool // The matcher has only been given quickWork so far.
+	pathBytes int  // the length of the longest path
 
 	input   jsondoc.Builder // the values among the arguments
 	editor  jsondoc.Editor
@@ -57,16 +57,11 @@ type call struct {
 }
 
 // handler adapts a command to the engine. run must return an error before it writes a reply or changes anything.
-func handler(run func(*call) error) engine.Handler { return handlerWith(baseWork, run) }
-
-// stepHandler is like handler for a step of a command with several keys.
-func stepHandler(run func(*call) error) engine.Handler { return handlerWith(stepWork, run) }
-
-func handlerWith(work int, run func(*call) error) engine.Handler {
+func handler(run func(*call) error) engine.Handler {
 	return func(ctx *engine.Ctx) {
 		c := engine.Scratch[call](ctx)
 		defer c.release()
-		c.Ctx, c.baseWork, c.isQuick, c.matcher.Work = ctx, work, true, quickWork
+		c.Ctx, c.pathBytes, c.isQuick, c.matcher.Work = ctx, 0, true, quickWork
 		c.editor.Limit = int(min(ctx.Cfg.MaxBulkLen, maxDocumentBytes))
 		if err := run(c); err != nil && !errors.Is(err, errAbandoned) && !errors.Is(err, errReplied) {
 			ctx.Out.Error(errorReply(err))
@@ -110,9 +105,7 @@ func (c *call) open(pathIndex int) error {
 	} else if err := c.setPath(c.Args[pathIndex]); err != nil {
 		return err
 	}
-	err := c.load()
-	c.matcher.Work = min(c.matcher.Work, c.fullWork())
-	return err
+	return c.load()
 }
 
 // unload drops the references to the document.
@@ -157,7 +150,7 @@ func (c *call) setPath(text []byte) error {
 	if !utf8.Valid(text) {
 		return errNotUTF8
 	}
-	c.pathErr = c.path.Parse(text)
+	c.pathErr, c.pathBytes = c.path.Parse(text), max(c.pathBytes, len(text))
 	return nil
 }
 
@@ -186,7 +179,7 @@ func (c *call) search(p *jsonpath.Path) ([]jsondoc.Value, error) {
 // fullWork returns the command's limit.
 func (c *call) fullWork() int {
 	const usualArgs = 4
-	work := c.baseWork + workPerByte*c.size + workPerArg*max(0, len(c.Args)-usualArgs)
+	work := baseWork + (workPerByte+c.pathBytes/pathBytesPerWork)*c.size + workPerArg*max(0, len(c.Args)-usualArgs)
 	return min(work, maxWork+2*c.size/bytesPerWork)
 }
 

@@ -1,6 +1,7 @@
 package json_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -138,7 +139,7 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 		{[]string{"JSON.DEL", "wide", `$[0][?(@=~"[a-z&&[^a]]")]`}, "not supported"},
 		{[]string{"JSON.GET", "wide", `$[0][?(@=~"(?i)[` + strings.Repeat("B-\U0001e942", 300) + `]")]`}, tooComplex},
 		{[]string{"JSON.GET", "pattern", "$[?(@=~@)]"}, tooComplex},
-		{[]string{json.GetStep, "deep", "$" + strings.Repeat("[1,1]", 16) + ".x"}, tooComplex},
+		{[]string{json.GetStep, "deep", "$" + strings.Repeat("[1,1]", 24) + ".x"}, tooComplex},
 		{[]string{"JSON.GET", "wide", `$[0][?(@=~"[xy]{300}z")]`}, tooComplex},
 		{[]string{"JSON.MERGE", "objects", "$[*]", `{"` + strings.Repeat("n", 1000) + `":null}`}, tooComplex},
 		{append([]string{json.CheckStep}, multiplied...), tooComplex},
@@ -201,4 +202,24 @@ func FuzzCommand(f *testing.F) {
 		both.do("JSON.SET", "k", "$", document)
 		both.do(args...)
 	})
+}
+
+func TestOrdinaryFiltersAreAccepted(t *testing.T) {
+	h := enginetest.New(t, json.Commands)
+	h.DoArgs("JSON.SET", "user", "$", `["ann@example.com"]`)
+	const address = `$[?(@=~"^[a-z0-9._]+@[a-z0-9.-]+[.][a-z]{2,63}$")]`
+	if got := raw(h, json.GetStep, "user", address); !strings.Contains(got, "ann@") {
+		t.Errorf("got %q", got)
+	}
+	var records, conditions []string
+	for i := range 5000 {
+		records = append(records, fmt.Sprintf(`{"id":%d,"qty":1}`, i))
+		conditions = append(conditions, fmt.Sprint("@.id==", i))
+	}
+	h.DoArgs("JSON.SET", "items", "$", "["+strings.Join(records, ",")+"]")
+	path := "$[?(" + strings.Join(conditions[:100], "||") + ")]"
+	if got := raw(h, json.GetStep, "items", path); strings.Count(got, "qty") != 100 {
+		t.Errorf("got %.100q", got)
+	}
+	h.Expect("JSON.DEL items "+path, ":100")
 }

@@ -113,7 +113,9 @@ func setStep(c *call) error {
 }
 
 func (c *call) resolve(path, text []byte) (a assignment, err error) {
-	c.pathErr = c.path.Parse(path)
+	if err = c.setPath(path); err != nil {
+		return a, err
+	}
 	a.text, a.isRoot = text, c.isRoot()
 	matches, err := c.matches()
 	if parent, name, ok := c.path.CutName(); err == nil && len(matches) == 0 && ok {
