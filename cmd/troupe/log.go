@@ -46,7 +46,7 @@ func openLog(cmd *cobra.Command, cfg *server.Config, child bool) error {
 			handler = slog.NewMultiHandler(handler, system)
 		}
 	}
-	cfg.Logger = slog.New(handler)
+	cfg.Logger = slog.New(newQueuedHandler(handler))
 	return nil
 }
 
