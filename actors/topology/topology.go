@@ -284,6 +284,7 @@ type Topology struct {
 	Hub MemberNumber
 	// SpreadsForMemory is set while shards are leaving a hub that is nearly full. Copying is then not paced.
 	SpreadsForMemory bool
+	Quarantine       Quarantine
 	// MixedVersions is set if the members do not all support the same commands, as happens during a rolling upgrade.
 	MixedVersions bool
 	// LastIncarnationID is the most recently assigned IncarnationID.

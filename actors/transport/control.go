@@ -57,7 +57,7 @@ func (t *Transport) receive(ctx actor.Context) {
 		return
 	}
 	if p := t.peers.get(from.Address); p != nil {
-		p.resetBackoff()
+		p.heard()
 	}
 	switch {
 	case e.Reply:

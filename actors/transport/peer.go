@@ -53,6 +53,7 @@ type peer struct {
 	lastErr          error
 	unreachableSince time.Time // zero if the peer is reachable or the outage has been logged
 	lastUsed         time.Time
+	lastHeard        time.Time // when the last message from the peer was received
 }
 
 // checkAddress returns an error unless addr is a valid host:port.
@@ -128,6 +129,26 @@ func (t *Transport) MarkUp(addr string) {
 		p.mu.Unlock()
 		p.resetBackoff()
 	}
+}
+
+// LastHeard returns when the last message from an address was received. It returns the zero time if there has been none
+// since this node first sent one there.
+func (t *Transport) LastHeard(addr string) time.Time {
+	p := t.peers.get(addr)
+	if p == nil {
+		return time.Time{}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lastHeard
+}
+
+// heard records that a message from the peer has arrived.
+func (p *peer) heard() {
+	p.resetBackoff()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lastHeard = time.Now()
 }
 
 // resetBackoff ends the retry delay, because the peer has shown that it is alive.

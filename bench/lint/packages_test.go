@@ -40,6 +40,7 @@ var purePackages = []string{
 	"coordinator/lua/syntax",
 	"coordinator/cluster/migrate",
 	"coordinator/cluster/placement",
+	"coordinator/cluster/slownode",
 	"coordinator/programs",
 	"coordinator/cluster/replication/replica",
 	"coordinator/saga",

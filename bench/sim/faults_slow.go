@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// slowScenarios have disks and nodes that are slow instead of failed.
+// slowScenarios have disks that are slow instead of failed.
 var slowScenarios = []*Scenario{
 	{
 		Name: "slow-syncs", Nodes: []int{3, 5}, ReplicationFactor: 2, Sync: "everysec",
@@ -59,7 +59,10 @@ const (
 
 // slowDownSyncs makes each sync on the machines take between half a second and maxSlowSync.
 func (c *cluster) slowDownSyncs(machines ...*machine) {
-	d := min(c.between(500*time.Millisecond, 3*time.Second), maxSlowSync)
+	c.setSyncTime(min(c.between(500*time.Millisecond, 3*time.Second), maxSlowSync), machines...)
+}
+
+func (c *cluster) setSyncTime(d time.Duration, machines ...*machine) {
 	c.journal.event("make each sync on %v take %v", machines, d)
 	for _, m := range machines {
 		m.disk.SetFail(func(op, _ string) error {
@@ -190,7 +193,7 @@ func hangOneDisk(c *cluster) {
 	}
 	shard := pick(c.random, l.status.Shards)
 	m := l.machines[pick(c.random, append(shard.InSync, shard.Primary))]
-	via := slices.DeleteFunc(c.shuffled(), func(other *machine) bool { return other == m })[0]
+	via := c.anyBut(m)
 	stranded := c.connect(m)
 	defer stranded.close()
 	defer c.hangDisks(m)()

@@ -57,6 +57,8 @@ type NodeConfig struct {
 	IterationTime time.Duration
 	// Stall returns how long the calling part of the node must block before it continues, which is usually 0.
 	Stall func(Part) time.Duration
+	// CPUTime returns the time that the node has used of its one core. It advances only while a fault says so.
+	CPUTime func() time.Duration
 	// Observed must be updated at every tick of the node.
 	Observed *Observations
 	// Terminate is closed when the node must shut down gracefully, as it does after SIGTERM.
@@ -94,6 +96,7 @@ type process struct {
 	// unsupervised is set if the node must stay down once it has exited by itself.
 	unsupervised atomic.Bool
 	stall        atomic.Pointer[stall] // a stall that has not begun yet, or nil
+	cpuTime      atomic.Int64          // in nanoseconds
 }
 
 func (m *machine) String() string { return m.name }
@@ -118,6 +121,7 @@ func (m *machine) start(expect int) {
 		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
 		Logger: c.journal.nodeLogger(ctx, m.name), Terminate: p.terminate,
 		SharedLoops: c.sharedLoops, Stall: p.beginStall,
+		CPUTime:   func() time.Duration { return time.Duration(p.cpuTime.Load()) },
 		Placement: cmp.Or(c.scenario.placement, "sparse"), Observed: &c.observed,
 		IterationTime: cmp.Or(c.scenario.iterationTime, time.Millisecond),
 	}

@@ -21,7 +21,7 @@ func runNode(ctx context.Context, n sim.NodeConfig) error {
 	}
 	var current atomic.Pointer[server.Node]
 	cfg.Test = stallHooks(n, &current)
-	cfg.Test.Slots = n.Slots
+	cfg.Test.Slots, cfg.Test.CPUTime = n.Slots, n.CPUTime
 	for restart := true; restart; {
 		node, err := server.Join(ctx, cfg)
 		if err != nil {

@@ -100,7 +100,8 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = withModules(slices.Concat(denseScenarios, hotScenarios, gatherScenarios, slowScenarios),
+var Scenarios = withModules(
+	slices.Concat(denseScenarios, hotScenarios, gatherScenarios, slowScenarios, starvedScenarios),
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
 	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")
 

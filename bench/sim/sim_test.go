@@ -64,7 +64,7 @@ var everyday = []string{
 	"power-loss-after-failovers", "power-loss-during-checkpoints", "restarts-during-checkpoints",
 	"checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory",
 	// Slow disks and nodes
-	"slow-syncs", "hung-disk", "hung-disks",
+	"slow-syncs", "hung-disk", "hung-disks", "starved-node",
 	// Backups
 	"backups-crashes", "backups-late-holds", "backups-splits-on-disk", "backups-blackouts", "standby-crashes",
 }

@@ -1,12 +1,15 @@
 package server
 
 import (
+	"os"
+	"runtime"
 	"strconv"
 	"time"
 
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/node/watchdog"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // ticksPerSecond is the number of ticks between runs of the once-per-second work, such as closing idle clients.
@@ -72,4 +75,21 @@ func (n *Node) startWatchdog() {
 	clientLoops := func() []eventloop.PostFunc { return eventloop.Loops(n.driver) }
 	n.Watchdog.Start(clientLoops, replicationLoops, n.shutdown.SharesDiskDelay)
 	n.shutdown.WatchDisk()
+}
+
+// cpuTime returns the processor time that the process has used.
+func (n *Node) cpuTime() time.Duration {
+	if n.test.CPUTime != nil {
+		return n.test.CPUTime()
+	}
+	system, user := stats.CPUTimes()
+	return system + user
+}
+
+// millicores returns how much of its processors the process may use.
+func (n *Node) millicores() int64 {
+	if n.test.CPUTime != nil {
+		return 1000
+	}
+	return stats.Millicores(os.DirFS("/"), runtime.NumCPU())
 }

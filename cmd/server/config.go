@@ -94,6 +94,8 @@ type TestHooks struct {
 	Shadows bool
 	// WrapSagas, if not nil, returns the implementation of sagas that sessions use instead of the real one.
 	WrapSagas func(session.Sagas) session.Sagas
+	// CPUTime, if not nil, returns the time that the node has used of a simulated machine with one core.
+	CPUTime func() time.Duration
 	// SharedLoops is passed to the portable driver; see eventloop.Options.
 	SharedLoops bool
 	// The remaining hooks, if not nil, can stall one part of a node by blocking. Only the portable driver calls those

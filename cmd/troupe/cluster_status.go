@@ -169,6 +169,11 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		if n.Stall != "" {
 			state += ", " + v.style.Bad("stalled")
 		}
+		if n.Quarantined {
+			state += ", " + v.style.Bad("quarantined")
+		} else if n.Slow != nil {
+			state += ", " + v.style.Bad("slow")
+		}
 		if n.BadDisk {
 			state += ", " + v.style.Bad("disk full, failing or hung")
 		} else if n.Restarting {

@@ -22,6 +22,7 @@ func (v *statusView) selectNodes(
 	for _, n := range sortedNodes(st.Nodes) {
 		typical := (n.Shards > 0) == (st.Placement.Hub == 0) // In a dense cluster, only the hub has shards.
 		ordinary := n.State == topology.Up.String() && n.Stall == "" && !n.BadDisk && !n.Restarting && typical &&
+			n.Slow == nil && !n.Quarantined &&
 			len(n.Syncing) == 0 && !lacksReport(n, reports) && !st.Ephemeral(n) &&
 			!slices.ContainsFunc(shardsOf(st, n), func(s *control.ShardStatus) bool { return s.UnderReplicated })
 		if ordinary && n.Number != st.Self && len(st.Nodes) > maxListedNodes && !v.allNodes {

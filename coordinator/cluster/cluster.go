@@ -35,6 +35,7 @@ type Cluster struct {
 	discovery  *discovery
 	recoverer  *recoverer
 	joiner     *joiner
+	observer   *observer
 	heartbeats *heartbeatSender
 
 	pointHandler recovery.Handler // see RecoveryPoints.Register
@@ -94,7 +95,7 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 			opts.Progress(PendingNode{c}, status)
 		}
 	}
-	c.net = &nodeNetwork{opts: c.opts, self: c.self, store: c.store}
+	c.net = &nodeNetwork{opts: c.opts, self: c.self, tasks: c.tasks, store: c.store}
 	c.raft = &raftGroup{opts: c.opts, self: c.self, store: c.store, net: c.net}
 	c.lease = &leaseHolder{
 		opts: c.opts, self: c.self,
@@ -128,9 +129,10 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 		lease: c.lease, proposer: c.proposer, data: c.data, discovery: c.discovery, recoverer: c.recoverer,
 		progress: progress,
 	}
+	c.observer = &observer{tasks: c.tasks, store: c.store, net: c.net}
 	c.heartbeats = &heartbeatSender{
 		opts: c.opts, self: c.self, tasks: c.tasks, net: c.net, raft: c.raft, lease: c.lease,
-		leader: c.leader, joiner: c.joiner,
+		leader: c.leader, joiner: c.joiner, observer: c.observer,
 	}
 	return c
 }
@@ -215,6 +217,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindForwardRecover, c.recoverer.handleRecover)
 	t.HandleRequest(kindCheckMembership, c.recoverer.handleCheckMembership)
 	t.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.handleRequest)
+	t.HandleRequest(kindPing, c.net.handlePing)
 	t.HandleRequest(kindProbeDisk, c.data.handleProbeDisk)
 	t.HandleRequest(kindBackup, Backups{c}.handleRequest)
 }
@@ -229,6 +232,7 @@ func (c *Cluster) Run(s Subscriber, r Reporter) {
 	c.self.serving.Store(&servingNode{s, r})
 	c.lease.publish()
 	c.tasks.start(watcher.run)
+	c.observer.start()
 	c.tasks.start(func() { c.raft.watchFailure(c.tasks.ctx, s.Stop) })
 	c.tasks.start(func() { recovery.RunLeader(c.tasks.ctx, RecoveryPoints{c}, c.opts.Logger) })
 	if c.opts.Witness {

@@ -17,14 +17,15 @@ const heartbeatInterval = catalog.HeartbeatInterval * time.Millisecond
 
 // heartbeatSender sends this node's heartbeats, and makes the node rejoin if they no longer renew its lease.
 type heartbeatSender struct {
-	opts   *Options
-	self   *localNode
-	tasks  *taskGroup
-	net    *nodeNetwork
-	raft   *raftGroup
-	lease  *leaseHolder
-	leader *leader
-	joiner *joiner
+	opts     *Options
+	self     *localNode
+	tasks    *taskGroup
+	net      *nodeNetwork
+	raft     *raftGroup
+	lease    *leaseHolder
+	leader   *leader
+	joiner   *joiner
+	observer *observer
 }
 
 // run sends heartbeats until the node stops.
@@ -74,7 +75,7 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 	if !st.IsLeader && addr == "" {
 		return
 	}
-	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion}
+	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion, observations: hs.observer.observations()}
 	if node := hs.self.serving.Load(); node != nil {
 		h.loads, h.moves, h.resources = node.ShardLoads(), node.MoveProgress(), node.Resources()
 		h.durableOffset, h.unusableReplicas = node.DurableOffset(), node.UnusableReplicas()

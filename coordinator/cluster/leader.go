@@ -207,7 +207,7 @@ func (l *leader) tick() {
 				l.controller.Rebalance(v.Now)
 			}
 			actions = l.controller.Decide(s, v)
-			l.reports.density = l.controller.Density()
+			l.reports.density, l.reports.slow = l.controller.Density(), l.controller.SlowMembers()
 			l.checkStranded(s, v)
 		})
 	})

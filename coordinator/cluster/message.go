@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
+	"github.com/troupedb/troupe/coordinator/cluster/slownode"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -32,6 +33,7 @@ const (
 	kindResume        // request to the leader: let the node with the given name join without its replicas
 	kindBackup        // request: a troupev1.BackupRequest
 	kindProbeDisk     // request: test the recipient's disk
+	kindPing          // request: respond at once
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.
@@ -105,6 +107,7 @@ type heartbeat struct {
 	stall             Stall
 	durableOffset     uint64
 	unusableReplicas  []topology.MemberNumber
+	observations      []slownode.Observation
 }
 
 func (h *heartbeat) encode() []byte {
@@ -113,7 +116,11 @@ func (h *heartbeat) encode() []byte {
 		Stall: truncate(h.stall.Description, maxStallText), StallTimedOut: h.stall.TimedOut,
 		DurableOffset: h.durableOffset, MaxMemory: h.resources.MaxMemory, Memory: h.resources.Memory,
 		Evicts: h.resources.Evicts, DiskFull: h.resources.DiskFull, EvictsAllKeys: h.resources.EvictsAllKeys,
-		Traffic: encodeTraffic(h.resources.Traffic),
+		Traffic: encodeTraffic(h.resources.Traffic), Vitals: encodeVitals(h.resources.Vitals),
+	}
+	for _, o := range h.observations {
+		m.Observations = append(m.Observations,
+			&troupev1.Observation{Member: uint32(o.Member), Millis: uint32(o.Millis)})
 	}
 	for _, n := range h.unusableReplicas {
 		m.UnusableReplicas = append(m.UnusableReplicas, uint32(n))
@@ -134,10 +141,15 @@ func parseHeartbeat(b []byte) (heartbeat, error) {
 		seq: m.Sequence, moves: v.moves(m.Moves),
 		resources: catalog.Resources{
 			MaxMemory: max(0, m.MaxMemory), Memory: max(0, m.Memory), Evicts: m.Evicts, DiskFull: m.DiskFull,
-			EvictsAllKeys: m.EvictsAllKeys, Traffic: decodeTraffic(m.Traffic),
+			EvictsAllKeys: m.EvictsAllKeys, Traffic: decodeTraffic(m.Traffic), Vitals: decodeVitals(m.Vitals),
 		},
 		maxClusterVersion: uint32(v.below(m.MaxClusterVersion, 1<<16)),
 		stall:             Stall{v.text(m.Stall, maxStallText), m.StallTimedOut}, durableOffset: m.DurableOffset,
+	}
+	v.require(len(m.Observations) <= slownode.Observers)
+	for _, o := range m.Observations {
+		h.observations = append(h.observations,
+			slownode.Observation{Member: v.member(o.Member), Millis: int64(o.Millis)})
 	}
 	v.require(len(m.UnusableReplicas) <= topology.MaxMembers)
 	for _, n := range m.UnusableReplicas {
@@ -168,6 +180,45 @@ func decodeTraffic(m *troupev1.Traffic) placement.Traffic {
 		WaitingPercent: int64(m.GetWaitingPercent()), LongPercent: int64(m.GetLongPercent()),
 		Loops: int64(m.GetLoops()), BusyPercent: int64(m.GetBusyPercent()),
 	}
+}
+
+func encodeVitals(v slownode.Vitals) *troupev1.Vitals {
+	return &troupev1.Vitals{
+		UsedMillicores: uint32(v.UsedMillicores), Millicores: uint32(v.Millicores),
+		ClientBytesPerSec: v.ClientBytesPerSec, DiskMillis: uint32(v.DiskMillis), Checkpointing: v.Checkpointing,
+	}
+}
+
+func decodeVitals(m *troupev1.Vitals) slownode.Vitals {
+	return slownode.Vitals{
+		UsedMillicores: int64(m.GetUsedMillicores()), Millicores: int64(m.GetMillicores()),
+		ClientBytesPerSec: min(max(0, m.GetClientBytesPerSec()), maxCount), DiskMillis: int64(m.GetDiskMillis()),
+		Checkpointing: m.GetCheckpointing(),
+	}
+}
+
+func encodeSlowMembers(members []catalog.SlowMember) (encoded []*troupev1.SlowMember) {
+	for _, m := range members {
+		encoded = append(encoded, &troupev1.SlowMember{
+			Member: uint32(m.Member), Disk: m.Disk, Millis: m.Millis, UsualMillis: m.UsualMillis,
+			Obstacle: uint32(m.Obstacle),
+		})
+	}
+	return encoded
+}
+
+func (v *validator) slowMembers(encoded []*troupev1.SlowMember) (members []catalog.SlowMember) {
+	v.require(len(encoded) <= topology.MaxMembers)
+	for _, m := range encoded {
+		members = append(members, catalog.SlowMember{
+			Finding: slownode.Finding{
+				Member: v.member(m.Member), Disk: m.Disk,
+				Millis: v.count(m.Millis), UsualMillis: v.count(m.UsualMillis),
+			},
+			Obstacle: catalog.Obstacle(v.below(m.Obstacle, int(catalog.NumObstacles))),
+		})
+	}
+	return members
 }
 
 func encodeMoves(moves []Move) (encoded []*troupev1.MoveProgress) {
@@ -277,7 +328,7 @@ func (v *validator) joinWait(m *troupev1.JoinWait) catalog.JoinWait {
 }
 
 func (r *Report) encode() []byte {
-	m := &troupev1.LeaderReport{Keys: r.Keys, Moves: encodeMoves(r.Moves)}
+	m := &troupev1.LeaderReport{Keys: r.Keys, Moves: encodeMoves(r.Moves), Slow: encodeSlowMembers(r.Slow)}
 	for _, h := range r.Heartbeats {
 		m.Heartbeats = append(m.Heartbeats,
 			&troupev1.HeartbeatAge{Member: uint32(h.Member), Age: h.Age, Stall: truncate(h.Stall, maxStallText)})
@@ -319,7 +370,7 @@ func (v *validator) density(m *troupev1.Density) placement.Density {
 func parseReport(b []byte) (Report, error) {
 	var m troupev1.LeaderReport
 	v := validator{troupev1.Decode(b, &m)}
-	r := Report{Keys: m.Keys, Moves: v.moves(m.Moves), Density: v.density(m.Density)}
+	r := Report{Keys: m.Keys, Moves: v.moves(m.Moves), Density: v.density(m.Density), Slow: v.slowMembers(m.Slow)}
 	v.require(len(m.Heartbeats) <= topology.MaxMembers && len(m.Waits) <= catalog.MaxMembers)
 	// A shard can have both a move and a split planned.
 	v.require(len(m.Keys) <= catalog.MaxShards && len(m.Plan) <= 2*catalog.MaxShards)

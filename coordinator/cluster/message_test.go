@@ -4,12 +4,12 @@ import (
 	"reflect"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
+	"github.com/troupedb/troupe/coordinator/cluster/slownode"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+	"pgregory.net/rapid"
 )
 
 func TestMessages(t *testing.T) {
@@ -20,12 +20,16 @@ func TestMessages(t *testing.T) {
 			Traffic: placement.Traffic{
 				CommandsPerSec: 1, LinkedPerSec: 2, WaitingPercent: 3, LongPercent: 4, Loops: 5, BusyPercent: 6,
 			},
+			Vitals: slownode.Vitals{
+				UsedMillicores: 1, Millicores: 2, ClientBytesPerSec: 3, DiskMillis: 4, Checkpointing: true,
+			},
 		},
 		[]catalog.ShardLoad{
 			{Load: 7, OpsPerSec: 900, Epoch: 3, Hot: true, DataMedian: 5, OpsMedian: 16383},
 			{Shard: 1023, Keys: 1 << 40},
 		}, moves,
 		3, Stall{"shard 1", true}, 1 << 50, []topology.MemberNumber{2, 1023},
+		[]slownode.Observation{{Member: 2, Millis: 900}},
 	}
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
 		t.Errorf("round trip returned %+v, %v", got, err)
@@ -48,7 +52,11 @@ func TestMessages(t *testing.T) {
 		placement.Density{
 			Cause: placement.TooBusy, Data: 1, Capacity: 2, CanSpread: true, BusyPercent: 3, LinkedPerSec: 4,
 			WaitingPercent: 5,
-		}}
+		},
+		[]catalog.SlowMember{{
+			Finding:  slownode.Finding{Member: 2, Disk: true, Millis: 3, UsualMillis: 4},
+			Obstacle: catalog.ObstacleNoRoom,
+		}}}
 	if got, err := parseReport(report.encode()); err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
@@ -66,7 +74,7 @@ func TestBadMessages(t *testing.T) {
 	move := []Move{{Shard: 3, ID: 4, Phase: "copy", Age: 300, Keys: 5, Bytes: 6, KeysLeft: 7}}
 	h := heartbeat{
 		300, catalog.Resources{MaxMemory: 9}, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}},
-		move, 300, Stall{}, 300, nil,
+		move, 300, Stall{}, 300, nil, nil,
 	}
 	report := Report{Heartbeats: []HeartbeatAge{{1, 300, ""}}, Keys: []int64{1, 300}, Moves: move}
 	encoded := map[string][]byte{

@@ -23,6 +23,7 @@ import (
 type nodeNetwork struct {
 	opts  *Options
 	self  *localNode
+	tasks *taskGroup
 	store *store
 
 	transport  *transport.Transport   // nil until startTransport
@@ -82,10 +83,7 @@ func (n *nodeNetwork) startGossip(origin string) (err error) {
 		Cluster: n.opts.Cluster, ClusterID: origin, ID: n.self.id.ID, Incarnation: n.self.incarnation,
 		ClientPort: n.opts.ClientPort, ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort, Zone: n.opts.Zone,
 		Witness: n.opts.Witness, Isolated: n.opts.Isolated,
-		Logger: n.opts.Logger, OnChange: func(members []membership.Member) {
-			n.nodes.update(members)
-			n.store.wake()
-		},
+		Logger: n.opts.Logger, OnChange: n.onGossip,
 	})
 	switch {
 	case err == nil:

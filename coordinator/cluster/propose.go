@@ -232,7 +232,7 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 	switch e.GetChange().(type) {
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down,
 		*troupev1.CatalogEntry_Up, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Rollback,
-		*troupev1.CatalogEntry_DurableOffsets:
+		*troupev1.CatalogEntry_DurableOffsets, *troupev1.CatalogEntry_Quarantine:
 		return nil, errMalformed // Only the leader itself may propose these.
 	case *troupev1.CatalogEntry_Failover:
 		if f := e.GetFailover(); !f.GetEarly() || !f.GetBadDisk() || string(f.GetPrimary().GetId()) != from.ID {

@@ -32,6 +32,7 @@ type Report struct {
 	Waits      []catalog.JoinWait // the joins that are waiting for other nodes
 	Usage      catalog.Usage
 	Density    placement.Density
+	Slow       []catalog.SlowMember
 }
 
 // HeartbeatAge is the age of a member's last heartbeat, in milliseconds.
@@ -70,7 +71,8 @@ type reports struct {
 	// incarnations, so that they fail over to their replicas.
 	partitioned map[string]uint64
 	waiting     catalog.WaitingJoins
-	density     placement.Density // from the controller
+	density     placement.Density    // from the controller
+	slow        []catalog.SlowMember // likewise
 }
 
 // lastHeartbeat is a member's most recent heartbeat.
@@ -93,6 +95,7 @@ func (rs *reports) record(s *catalog.State, from transport.From, h *heartbeat) {
 	defer rs.mu.Unlock()
 	rs.loads.Report(s, from.ID, from.Incarnation, h.loads)
 	rs.loads.ReportResources(m.Number, h.resources)
+	rs.loads.ReportSpeeds(m.Number, h.resources.Vitals.DiskMillis, h.observations)
 	rs.loads.ReportUnusable(m.Number, h.unusableReplicas)
 	if len(rs.heartbeats) > len(s.Members())+topology.MaxMembers {
 		maps.DeleteFunc(rs.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
@@ -155,7 +158,7 @@ func (rs *reports) leaderReport() (r Report) {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		r.Keys = slices.Repeat([]int64{Unknown}, s.Shards())
-		r.Waits, r.Density = rs.waiting.Waits(s, rs.opts.leaseNow()), rs.density
+		r.Waits, r.Density, r.Slow = rs.waiting.Waits(s, rs.opts.leaseNow()), rs.density, rs.slow
 		for _, m := range s.Members() {
 			for _, k := range rs.loads.Keys(s, m.Number) {
 				r.Keys[k.Shard] = k.Keys

@@ -203,11 +203,25 @@ func (w *catalogWatcher) logChanges(last, topo *topology.Topology) {
 	}
 	w.logMembershipChanges(last, topo)
 	w.logFailovers(last, topo)
+	w.logQuarantine(last, topo)
 	var known []topology.Loss
 	if last != nil {
 		known = last.Losses
 	}
 	w.logLosses(known, topo.Losses)
+}
+
+// logQuarantine logs a change of the quarantine since the last topology.
+func (w *catalogWatcher) logQuarantine(last, topo *topology.Topology) {
+	switch q, log := topo.Quarantine, w.opts.Logger; {
+	case last == nil || q == last.Quarantine:
+	case q.Member == 0:
+		log.Warn("quarantine ended", "node", last.NameOf(last.Quarantine.Member))
+	case q.Forced:
+		log.Warn("slow node was not relieved in time: continuing without its copies", "node", topo.NameOf(q.Member))
+	default:
+		log.Warn("slow node quarantined: moving its shards and replicas to other nodes", "node", topo.NameOf(q.Member))
+	}
 }
 
 // logFailovers logs the failovers that have occurred since the last topology.

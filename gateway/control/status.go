@@ -175,7 +175,17 @@ type NodeStatus struct {
 	LastHeartbeat   int64                 `json:"last_heartbeat"` // time of its last heartbeat
 	// Stall names the event loop or shard that is blocked. It is empty while the node is making progress.
 	Stall string `json:"stall,omitempty"`
+	// Slow is nil unless the node is much slower than the others.
+	Slow *SlowStatus `json:"slow,omitempty"`
 	NodeData
+}
+
+// SlowStatus describes a slow node. Its fields are those of a catalog.SlowMember.
+type SlowStatus struct {
+	Disk        bool   `json:"disk"`
+	Millis      int64  `json:"delay_ms"`
+	UsualMillis int64  `json:"usual_delay_ms"`
+	Obstacle    string `json:"obstacle,omitempty"`
 }
 
 // NodeData describes the data that a member holds and where it is replicated.
@@ -194,6 +204,8 @@ type NodeData struct {
 	Restarting bool `json:"restarting"`
 	// BadDisk is true if the node is stopping or has stopped because its disk is full, failing or hung.
 	BadDisk bool `json:"bad_disk"`
+	// Quarantined is true if the node is given no data, because it is or was much slower than the others.
+	Quarantined bool `json:"quarantined,omitempty"`
 	// Syncing lists the nodes that are receiving any of this node's shards, and InSync the other nodes that replicate
 	// any. Their number says nothing about safety, because each may hold only some of the shards; see ShardReplicas.
 	InSync  []topology.MemberNumber `json:"in_sync"`
@@ -320,7 +332,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 			ActorPort: m.ActorPort,
 			PeerPort:  m.PeerPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
 			NodeData: NodeData{Shards: shardCounts[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness,
-				Restarting: m.Restarting, BadDisk: m.BadDisk},
+				Restarting: m.Restarting, BadDisk: m.BadDisk, Quarantined: m.Number == topo.Quarantine.Member},
 		}
 		n := &st.Nodes[i]
 		n.InSync, n.Syncing = []topology.MemberNumber{}, append([]topology.MemberNumber{}, syncing[m.Number]...)

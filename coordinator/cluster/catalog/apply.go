@@ -96,6 +96,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyFunctionSwap(c.FunctionSwap)
 	case *troupev1.CatalogEntry_Balance:
 		return s.applyBalance(c.Balance)
+	case *troupev1.CatalogEntry_Quarantine:
+		return s.applyQuarantine(c.Quarantine)
 	case *troupev1.CatalogEntry_PlacementMode:
 		return s.applyPlacementMode(c.PlacementMode)
 	case *troupev1.CatalogEntry_ReplicaAdd:

@@ -140,6 +140,7 @@ type Controller struct {
 	moves            moveHistory
 	splits           splitTimers
 	patternChange    patternChange
+	relief           relief
 	policy           placement.Policy
 	density          placement.Density
 	plan             *Plan      // nil if there is none, or if it was out of date
@@ -190,6 +191,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, c.abortPatternChange(s, v)...)
 	actions = append(actions, c.abortMoves(s)...)
 	in := s.planInput(v.Loads, c.proposedMoves, &c.moves)
+	actions = append(actions, c.reliefActions(s, v, in)...)
 	actions = append(actions, c.chooseMode(s, v, in.cluster.Room())...)
 	actions = append(actions, c.followPlan(s, v, in)...)
 	return slices.DeleteFunc(actions, func(a Action) bool { return c.suppressRepeat(a, v.Now) })
@@ -200,12 +202,17 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 func (c *Controller) PlanRequest() *PlanInput { return c.planRequest }
 
 // SetPlan delivers a plan, which may stem from any earlier request. Decide discards it if it is out of date.
-func (c *Controller) SetPlan(p *Plan, now int64) { c.plan, c.plannedAt = p, now }
+func (c *Controller) SetPlan(p *Plan, now int64) {
+	c.plan, c.plannedAt = p, now
+	c.relief.checked, c.relief.lacksRoom = p.input.slow, p.lacksRoom
+}
 
-// Rebalance lets the balancing moves and splits of the next plan start without the usual delays.
+// Rebalance lets the balancing moves and splits of the next plan start without the usual delays. It also ends the
+// quarantine of a member that is fast again.
 func (c *Controller) Rebalance(now int64) {
 	c.plan = nil
 	c.settledAt, c.requestedUntil = now, now+loadMoveInterval
+	c.relief.fastSince = now - minQuarantineTime<<maxQuarantineDoublings
 	c.movedForLoad = false
 	c.imbalanced, c.imbalancedSince = true, now-opsImbalanceTime
 	c.splits.expire(now)

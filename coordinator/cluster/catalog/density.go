@@ -76,6 +76,7 @@ func (c *Controller) chooseMode(s *State, v View, room placement.Room) []Action 
 		Now: v.Now, Mode: s.mode, Room: room, Paused: s.paused, Rebalancing: c.plan == nil || len(c.plan.steps) > 0,
 		Traffic: placement.Traffic{Loops: hub.Loops, BusyPercent: hub.BusyPercent},
 	}
+	o.Degraded = c.relief.delaysCalls(s)
 	o.Setting, _ = s.Setting("placement")
 	for i := range s.members {
 		m := &s.members[i]

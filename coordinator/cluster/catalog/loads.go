@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
+	"github.com/troupedb/troupe/coordinator/cluster/slownode"
 )
 
 // ShardLoad is a shard's size and traffic, as its primary reports them in a heartbeat.
@@ -34,6 +35,7 @@ type Resources struct {
 	Evicts, EvictsAllKeys bool
 	DiskFull              bool
 	Traffic               placement.Traffic
+	Vitals                slownode.Vitals
 }
 
 // capacity returns the memory that the member has for data, or 0 if that is unknown.
@@ -45,6 +47,13 @@ type Loads struct {
 	shards    []loadReport
 	resources map[topology.MemberNumber]Resources
 	unusable  map[topology.MemberNumber][]topology.MemberNumber // by primary
+	speeds    map[topology.MemberNumber]speedReport
+}
+
+// speedReport holds what a member has reported about its own speed and that of others.
+type speedReport struct {
+	disk         slownode.Window
+	observations []slownode.Observation
 }
 
 type loadReport struct {
@@ -85,6 +94,23 @@ func (l *Loads) resourcesOf(n topology.MemberNumber) Resources {
 		return Resources{}
 	}
 	return l.resources[n]
+}
+
+// ReportSpeeds records the delay of a member's disk, and the delays that it has observed in other members.
+func (l *Loads) ReportSpeeds(n topology.MemberNumber, diskMillis int64, observations []slownode.Observation) {
+	if l.speeds == nil {
+		l.speeds = map[topology.MemberNumber]speedReport{}
+	}
+	r := speedReport{l.speeds[n].disk, observations}
+	r.disk.Add(diskMillis)
+	l.speeds[n] = r
+}
+
+// vitals returns the vitals of member n, with the delay of its disk over its last heartbeats.
+func (l *Loads) vitals(n topology.MemberNumber) slownode.Vitals {
+	v, disk := l.resources[n].Vitals, l.speeds[n].disk
+	v.DiskMillis = disk.Delay()
+	return v
 }
 
 // ReportUnusable records the members that a primary has recently been unable to use as replicas.

@@ -23,7 +23,7 @@ func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 		return Result{Move: sh.MoveID}
 	case sh.MoveTarget != 0:
 		return refuse(Moving)
-	case !target.AcceptsShards() || target.Number == sh.Primary && splitAt == 0:
+	case !target.AcceptsShards() || s.isQuarantined(target) || target.Number == sh.Primary && splitAt == 0:
 		return refuse(IneligibleTarget)
 	case s.ByNumber(sh.Primary).State == topology.Down:
 		return refuse(SourceDown)

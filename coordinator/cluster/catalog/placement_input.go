@@ -18,12 +18,16 @@ func (s *State) placementCluster(loads *Loads) placement.Cluster {
 		if m.Witness {
 			continue
 		}
-		c.Members = append(c.Members, placement.Member{
+		member := placement.Member{
 			Number: m.Number, Zone: m.Zone, State: m.State, Restarting: m.Restarting, Persistent: m.DiskID != 0,
 			Forced:   m.forced || m.DiskID == 0, // A member with a disk can keep a shard even if it shuts down.
 			Capacity: r.capacity(), Limit: r.MaxMemory, Evicts: r.Evicts, DiskFull: r.DiskFull,
 			Avoid: loads.unusableBy(m.Number),
-		})
+		}
+		if s.isQuarantined(m) && !m.Leaving {
+			member.State, member.Restarting, member.Forced = max(m.State, topology.Leaving), false, false
+		}
+		c.Members = append(c.Members, member)
 	}
 	c.Shards = make([]placement.Shard, len(s.shards))
 	for i := range s.shards {
@@ -45,6 +49,8 @@ func (s *State) placementShard(i int, loads *Loads) placement.Shard {
 		p.Primary, p.Replicas = sh.PreferredPrimary, sh.Wanted.Without(sh.PreferredPrimary).With(sh.Primary)
 		p.Pinned = true
 	case sh.MoveTarget == 0:
+		// A quarantined primary switches such shards over by itself, and all at once.
+		p.Pinned = s.quarantine.Quarantine == topology.Quarantine{Member: sh.Primary} && sh.InSync.Len() > 1
 	case sh.SplitAt != 0 || s.mustAbortMove(sh):
 		p.Source, p.Pinned = sh.Primary, true
 	default:

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
@@ -27,19 +28,23 @@ type PlanInput struct {
 	// reported is set if every shard has been reported since it last changed. It is part of the layout so that no split
 	// is based on earlier reports.
 	reported bool
+	// slow is the member, if any, that would be quarantined if the others had room for its data.
+	slow topology.MemberNumber
 }
 
 // Plan holds the moves and splits that are worth making. It is immutable.
 type Plan struct {
-	input  *PlanInput
-	steps  []placement.Step
-	splits []placement.Move
+	input     *PlanInput
+	steps     []placement.Step
+	splits    []placement.Move
+	lacksRoom bool // see PlanInput.slow
 }
 
 // ComputePlan is a pure function. It is slow in a large cluster, so it must not run under a lock that leases need.
 func ComputePlan(in *PlanInput) *Plan {
 	c := in.cluster
 	p := &Plan{input: in, steps: c.Repair()}
+	p.lacksRoom = in.slow != 0 && (isCrowded(c) || checkDrain(c, in.slow) != nil)
 	if len(p.steps) > 0 {
 		return p
 	}

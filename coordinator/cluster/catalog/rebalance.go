@@ -36,7 +36,8 @@ func (c *Controller) abortMoves(s *State) (actions []Action) {
 
 func (s *State) mustAbortMove(sh *shard) bool {
 	from, to := s.ByNumber(sh.Primary), s.ByNumber(sh.MoveTarget)
-	return from.State == topology.Down || to.State != topology.Up || sh.SplitAt != 0 && from.State != topology.Up
+	return from.State == topology.Down || to.State != topology.Up || s.isQuarantined(to) ||
+		sh.SplitAt != 0 && (from.State != topology.Up || s.isQuarantined(from))
 }
 
 // followPlan begins the steps or the split of the current plan. If there is no such plan, it requests one.

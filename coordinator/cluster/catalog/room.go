@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
@@ -63,18 +64,22 @@ func (s *State) RoomCheck(e *Entry, loads *Loads) func() *Shortage {
 		return nil
 	}
 	c, members := s.placementCluster(loads), s.identities()
-	return func() *Shortage {
-		capacities := map[topology.MemberNumber]int64{}
-		for i := range c.Members {
-			m := &c.Members[i]
-			m.Limit, capacities[m.Number] = m.Capacity-m.Capacity/(drainMargin+1), m.Capacity
-		}
-		short := c.CheckDrain(drained...)
-		if short != nil {
-			short.Needed, short.Limit = short.Needed+short.Needed/drainMargin, capacities[short.Member]
-		}
-		return members.describe(short)
+	return func() *Shortage { return members.describe(checkDrain(c, drained...)) }
+}
+
+// checkDrain is like placement.Cluster.CheckDrain, but requires drainMargin within each member's capacity.
+func checkDrain(c placement.Cluster, drained ...topology.MemberNumber) *placement.Shortage {
+	capacities := map[topology.MemberNumber]int64{}
+	c.Members = slices.Clone(c.Members)
+	for i := range c.Members {
+		m := &c.Members[i]
+		m.Limit, capacities[m.Number] = m.Capacity-m.Capacity/(drainMargin+1), m.Capacity
 	}
+	short := c.CheckDrain(drained...)
+	if short != nil {
+		short.Needed, short.Limit = short.Needed+short.Needed/drainMargin, capacities[short.Member]
+	}
+	return short
 }
 
 // HasRecentLoads reports whether every data node that is not down has just sent its loads, which RoomCheck relies on.

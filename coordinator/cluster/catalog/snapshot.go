@@ -21,7 +21,7 @@ func (s *State) Snapshot() []byte {
 		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused,
 		Functions: s.functions, PeakDataNodes: s.peakDataNodes, ReplicatedEpoch: s.replicatedEpoch,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
-		PlacementMode: uint32(s.mode),
+		PlacementMode: uint32(s.mode), Quarantine: s.quarantine.encode(),
 	}
 	s.incarnationHistory.encode(e)
 	s.encodeLosses(e)
@@ -102,6 +102,10 @@ func (s *State) Restore(data []byte) error {
 			return errors.New("restore catalog: invalid replica set")
 		}
 		next.members = append(next.members, m)
+	}
+	var valid bool
+	if next.quarantine, valid = next.decodeQuarantine(e.GetQuarantine()); !valid {
+		return errors.New("restore catalog: invalid quarantine")
 	}
 	if err := next.restoreShards(e); err != nil {
 		return err

@@ -48,8 +48,9 @@ type State struct {
 	replicatedEpoch uint64
 	sharedConfig
 	lossLog
-	paused bool
-	mode   placement.Mode
+	paused     bool
+	mode       placement.Mode
+	quarantine quarantine
 	// peakDataNodes is the largest number of data nodes that a join has resulted in.
 	peakDataNodes uint32
 	// clusterVersion is the cluster version in force. See ClusterVersion.
@@ -115,7 +116,7 @@ func (s *State) Topology(self string, leader uint64, voters []uint64) *topology.
 		Slots: s.slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName,
 		LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
-		Hub: s.hub(), SpreadsForMemory: s.mode == placement.ModeSpreadForMemory,
+		Hub: s.hub(), SpreadsForMemory: s.mode == placement.ModeSpreadForMemory, Quarantine: s.quarantine.Quarantine,
 		Members: make([]topology.Member, len(s.members)), Assignments: make([]topology.Assignment, len(s.shards)),
 	}
 	// An incarnation that was failed over never runs again, so its version must not restrict the other members.

@@ -94,7 +94,7 @@ func (c *Controller) demotionRank(s *State, v View, p Peer) int {
 func (c *Controller) nextLeader(s *State, v View, wanted []uint64) uint64 {
 	for _, id := range wanted {
 		if p := v.Raft.peer(id); id != v.Raft.Self && p.Voter && countsForQuorum(s, v, *p) && isCaughtUp(v, p) &&
-			!s.ByRaftID(id).Restarting {
+			!s.ByRaftID(id).Restarting && !s.isQuarantined(s.ByRaftID(id)) {
 			return id
 		}
 	}

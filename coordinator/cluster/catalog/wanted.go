@@ -53,6 +53,9 @@ func (s *State) applyPlaceReplicas(e *troupev1.CatalogPlaceReplicas) Result {
 // stopWanting records that member n, which has left or become a witness, should hold no shard.
 func (s *State) stopWanting(n topology.MemberNumber) {
 	s.clearPreferredPrimary(n)
+	if s.quarantine.Member == n {
+		s.quarantine.Quarantine = topology.Quarantine{}
+	}
 	for i := range s.shards {
 		s.shards[i].Wanted = s.shards[i].Wanted.Without(n)
 	}

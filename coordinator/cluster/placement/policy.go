@@ -58,7 +58,7 @@ type Observation struct {
 	Traffic
 	EvictsAllKeys bool // some node has an allkeys eviction policy
 	Paused        bool // rebalancing is paused
-	Degraded      bool // some shard has no responsive primary, so calls wait and its size is unknown
+	Degraded      bool // some shard has a slow member or no responsive primary, so calls wait
 	Rebalancing   bool // steps are planned
 }
 

@@ -24,7 +24,7 @@ func Flush(ctx context.Context, c Cluster, topo *topology.Topology) (Durability,
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	nodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
-		return m.DiskID == 0 || m.State == topology.Down
+		return m.DiskID == 0 || m.State == topology.Down || topo.IsRelieved(m.Number)
 	})
 	r := Request{Step: stepFlushAdvance, Point: catalog.RecoveryPoint{LayoutVersion: topo.LayoutVersion()}}
 	responses, err := broadcast(ctx, c, nodes, r)

@@ -107,7 +107,7 @@ func (l *leader) invalidate(ctx context.Context) bool {
 // reports whether a node was waiting.
 func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
-		return m.Witness || m.State == topology.Down
+		return m.Witness || m.State == topology.Down || topo.IsRelieved(m.Number)
 	})
 	switch {
 	case len(nodes) == 0:

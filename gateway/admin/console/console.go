@@ -234,7 +234,7 @@ func (c *Console) routes() http.Handler {
 
 // handleReady reports whether this node is ready to receive client traffic.
 func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
-	stall := c.cfg.Watchdog.Stall()
+	stall, topo := c.cfg.Watchdog.Stall(), c.cfg.Topology.Load()
 	switch loadingErr := c.cfg.Loading.Err(); {
 	case loadingErr != "":
 		http.Error(w, string(loadingErr), http.StatusServiceUnavailable)
@@ -242,6 +242,8 @@ func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, stall.Description, http.StatusServiceUnavailable)
 	case c.cfg.Lease.Fenced():
 		http.Error(w, "this node has lost quorum", http.StatusServiceUnavailable)
+	case topo.Self != 0 && topo.Quarantine.Member == topo.Self:
+		http.Error(w, "this node is quarantined because it was slow", http.StatusServiceUnavailable)
 	default:
 		fmt.Fprintln(w, "ready")
 	}

@@ -144,7 +144,7 @@ var checks = []func(*Cluster) *Finding{
 	checkQuorum, checkWaitingNodes, checkStalledNodes, checkUnavailableShards, checkPartitions,
 	checkDataLoss, perNode(checkSecondCluster), checkDisks,
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
-	perNode(checkAdministrator), perNode(checkConfiguredUsers),
+	checkSlowNodes, perNode(checkAdministrator), perNode(checkConfiguredUsers),
 	checkUnderReplicated, checkNodeCount, checkEphemeralNodes, perNode(checkLastSave),
 	checkBackup, checkUnloadedSnapshots, checkHubMemory, checkMemoryPressure,
 	checkHubLoad, checkHotKey, checkHotShard, perNode(checkLatency),

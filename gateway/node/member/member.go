@@ -5,6 +5,7 @@ package member
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
@@ -44,6 +45,9 @@ type Options struct {
 	Journal     *persist.Store // nil if the node has none
 	// Memory is the memory limit of the container, or else the memory of the machine, in bytes.
 	Memory int64
+	// CPUTime returns the processor time that the process has used, and Millicores how much it may use at present.
+	CPUTime    func() time.Duration
+	Millicores func() int64
 	// Target returns the connection options for the commands that warnings suggest.
 	Target func() suggest.Target
 	// JoinCommand returns the command that adds a node to the cluster, or "" if the node is isolated.
@@ -71,7 +75,7 @@ func (m *Member) Resources() catalog.Resources {
 	return catalog.Resources{
 		MaxMemory: config.MaxMemory, Memory: m.opts.Memory, Evicts: config.Policy != keyspace.NoEviction,
 		DiskFull: m.opts.Journal != nil && m.opts.Journal.Full(), Traffic: m.traffic.read(),
-		EvictsAllKeys: strings.HasPrefix(config.Policy.String(), "allkeys"),
+		EvictsAllKeys: strings.HasPrefix(config.Policy.String(), "allkeys"), Vitals: m.vitals(),
 	}
 }
 

@@ -89,6 +89,13 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 			n.Bytes, n.Capacity = u.Bytes, u.Capacity
 		}
 	}
+	for _, m := range r.Slow {
+		if n := st.Node(m.Member); n != nil {
+			n.Slow = &control.SlowStatus{
+				Disk: m.Disk, Millis: m.Millis, UsualMillis: m.UsualMillis, Obstacle: m.Obstacle.String(),
+			}
+		}
+	}
 	st.Placement.SetDensity(r.Density)
 	if r.Usage.FirstFull != 0 {
 		st.Headroom = &control.Headroom{Bytes: r.Usage.Headroom, FirstFull: r.Usage.FirstFull}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
+	"github.com/troupedb/troupe/coordinator/cluster/slownode"
 )
 
 const (
@@ -21,6 +22,7 @@ type trafficMeter struct {
 	latest placement.Traffic
 	since  time.Time // the start of the current period
 	busy   float64
+	cpu    cpuMeter
 }
 
 // SampleTraffic must be called at every tick, with the result of eventloop.Working.
@@ -47,4 +49,36 @@ func (t *trafficMeter) read() placement.Traffic {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.latest
+}
+
+// cpuLimitInterval is how often the CPU limit is read again, because a container can be resized.
+const cpuLimitInterval = time.Minute
+
+// cpuMeter measures the process's use of its processors. Heartbeats drive it, because the ticks of an overloaded node
+// can be late.
+type cpuMeter struct {
+	since, limitReadAt time.Time
+	timeUsed           time.Duration // at since
+	used, limit        int64         // in millicores
+}
+
+// vitals returns the measurements that tell a slow node from a busy one.
+func (m *Member) vitals() slownode.Vitals {
+	m.traffic.mu.Lock()
+	defer m.traffic.mu.Unlock()
+	cpu, now, traffic := &m.traffic.cpu, time.Now(), m.opts.Samples.Throughput()
+	if elapsed := now.Sub(cpu.since); elapsed >= trafficPeriod {
+		timeUsed := m.opts.CPUTime()
+		cpu.since, cpu.timeUsed, cpu.used = now, timeUsed, (timeUsed-cpu.timeUsed).Microseconds()/elapsed.Milliseconds()
+	}
+	if now.Sub(cpu.limitReadAt) >= cpuLimitInterval {
+		cpu.limitReadAt, cpu.limit = now, m.opts.Millicores()
+	}
+	v := slownode.Vitals{
+		UsedMillicores: cpu.used, Millicores: cpu.limit, ClientBytesPerSec: int64(traffic.In + traffic.Out),
+	}
+	if journal := m.opts.Journal; journal != nil {
+		v.DiskMillis, v.Checkpointing = journal.CommitDelay().Latest.Milliseconds(), journal.Stats().Running
+	}
+	return v
 }

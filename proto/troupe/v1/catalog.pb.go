@@ -59,6 +59,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_KeyPatterns
 	//	*CatalogEntry_Stop
 	//	*CatalogEntry_PlacementMode
+	//	*CatalogEntry_Quarantine
 	//	*CatalogEntry_DurableOffsets
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
@@ -388,6 +389,15 @@ func (x *CatalogEntry) GetPlacementMode() *CatalogPlacementMode {
 	return nil
 }
 
+func (x *CatalogEntry) GetQuarantine() *CatalogQuarantine {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_Quarantine); ok {
+			return x.Quarantine
+		}
+	}
+	return nil
+}
+
 func (x *CatalogEntry) GetDurableOffsets() *CatalogDurableOffsets {
 	if x != nil {
 		if x, ok := x.Change.(*CatalogEntry_DurableOffsets); ok {
@@ -525,6 +535,10 @@ type CatalogEntry_PlacementMode struct {
 	PlacementMode *CatalogPlacementMode `protobuf:"bytes,28,opt,name=placement_mode,json=placementMode,proto3,oneof"`
 }
 
+type CatalogEntry_Quarantine struct {
+	Quarantine *CatalogQuarantine `protobuf:"bytes,29,opt,name=quarantine,proto3,oneof"`
+}
+
 type CatalogEntry_DurableOffsets struct {
 	DurableOffsets *CatalogDurableOffsets `protobuf:"bytes,42,opt,name=durable_offsets,json=durableOffsets,proto3,oneof"`
 }
@@ -590,6 +604,8 @@ func (*CatalogEntry_KeyPatterns) isCatalogEntry_Change() {}
 func (*CatalogEntry_Stop) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_PlacementMode) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_Quarantine) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_DurableOffsets) isCatalogEntry_Change() {}
 
@@ -2365,6 +2381,86 @@ func (x *CatalogPlacementMode) GetMode() uint32 {
 	return 0
 }
 
+// CatalogQuarantine is the state of the quarantine of a slow member. As an entry, it replaces the previous version.
+type CatalogQuarantine struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These two fields are a topology.Quarantine.
+	Member  uint32 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
+	Forced  bool   `protobuf:"varint,2,opt,name=forced,proto3" json:"forced,omitempty"`
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// The time of the change, in Unix milliseconds.
+	At int64 `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
+	// The number of quarantines that have directly preceded this one.
+	Repeats       uint32 `protobuf:"varint,5,opt,name=repeats,proto3" json:"repeats,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogQuarantine) Reset() {
+	*x = CatalogQuarantine{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogQuarantine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogQuarantine) ProtoMessage() {}
+
+func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogQuarantine.ProtoReflect.Descriptor instead.
+func (*CatalogQuarantine) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *CatalogQuarantine) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *CatalogQuarantine) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
+}
+
+func (x *CatalogQuarantine) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *CatalogQuarantine) GetAt() int64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
+func (x *CatalogQuarantine) GetRepeats() uint32 {
+	if x != nil {
+		return x.Repeats
+	}
+	return 0
+}
+
 // CatalogBalance pauses or resumes automatic rebalancing.
 type CatalogBalance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2375,7 +2471,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2387,7 +2483,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2400,7 +2496,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -2421,7 +2517,7 @@ type CatalogIncarnation struct {
 
 func (x *CatalogIncarnation) Reset() {
 	*x = CatalogIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2529,7 @@ func (x *CatalogIncarnation) String() string {
 func (*CatalogIncarnation) ProtoMessage() {}
 
 func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2542,7 @@ func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogIncarnation) GetId() []byte {
@@ -2473,7 +2569,7 @@ type CatalogPlaceReplicas struct {
 
 func (x *CatalogPlaceReplicas) Reset() {
 	*x = CatalogPlaceReplicas{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2581,7 @@ func (x *CatalogPlaceReplicas) String() string {
 func (*CatalogPlaceReplicas) ProtoMessage() {}
 
 func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2594,7 @@ func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlaceReplicas.ProtoReflect.Descriptor instead.
 func (*CatalogPlaceReplicas) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogPlaceReplicas) GetPlacements() []*CatalogPlacement {
@@ -2521,7 +2617,7 @@ type CatalogPlacement struct {
 
 func (x *CatalogPlacement) Reset() {
 	*x = CatalogPlacement{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2629,7 @@ func (x *CatalogPlacement) String() string {
 func (*CatalogPlacement) ProtoMessage() {}
 
 func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2642,7 @@ func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacement.ProtoReflect.Descriptor instead.
 func (*CatalogPlacement) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogPlacement) GetShard() uint32 {
@@ -2586,7 +2682,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2694,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2707,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -2663,7 +2759,7 @@ type CatalogReplicaDrop struct {
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2771,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2784,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -2771,7 +2867,7 @@ type CatalogFailover struct {
 
 func (x *CatalogFailover) Reset() {
 	*x = CatalogFailover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2879,7 @@ func (x *CatalogFailover) String() string {
 func (*CatalogFailover) ProtoMessage() {}
 
 func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2892,7 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
 func (*CatalogFailover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
@@ -2902,7 +2998,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2914,7 +3010,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2927,7 +3023,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -2961,7 +3057,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3069,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3082,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -3030,7 +3126,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +3138,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3055,7 +3151,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -3091,7 +3187,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3103,7 +3199,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3116,7 +3212,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -3172,7 +3268,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3184,7 +3280,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3197,7 +3293,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -3226,7 +3322,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3238,7 +3334,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3251,7 +3347,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -3329,7 +3425,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3341,7 +3437,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3354,7 +3450,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3609,7 +3705,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3717,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3730,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3683,7 +3779,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3695,7 +3791,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3708,7 +3804,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3770,7 +3866,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3782,7 +3878,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3795,7 +3891,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -4010,14 +4106,15 @@ type CatalogSnapshot struct {
 	// The last epoch in which a replica was reported to have gained a shard or joined an in-sync set.
 	ReplicatedEpoch uint64 `protobuf:"varint,25,opt,name=replicated_epoch,json=replicatedEpoch,proto3" json:"replicated_epoch,omitempty"`
 	// A placement.Mode.
-	PlacementMode uint32 `protobuf:"varint,26,opt,name=placement_mode,json=placementMode,proto3" json:"placement_mode,omitempty"`
+	PlacementMode uint32             `protobuf:"varint,26,opt,name=placement_mode,json=placementMode,proto3" json:"placement_mode,omitempty"`
+	Quarantine    *CatalogQuarantine `protobuf:"bytes,27,opt,name=quarantine,proto3" json:"quarantine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4029,7 +4126,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4042,7 +4139,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -4248,6 +4345,13 @@ func (x *CatalogSnapshot) GetPlacementMode() uint32 {
 	return 0
 }
 
+func (x *CatalogSnapshot) GetQuarantine() *CatalogQuarantine {
+	if x != nil {
+		return x.Quarantine
+	}
+	return nil
+}
+
 // CatalogLoss is the encoding of a topology.Loss.
 type CatalogLoss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4263,7 +4367,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4379,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4392,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -4343,7 +4447,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4459,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4472,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4397,7 +4501,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4409,7 +4513,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4422,7 +4526,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4496,7 +4600,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4508,7 +4612,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4521,7 +4625,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4556,7 +4660,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xe6\x0f\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa6\x10\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4597,7 +4701,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLoss\x12B\n" +
 	"\fkey_patterns\x18\x1a \x01(\v2\x1d.troupe.v1.CatalogKeyPatternsH\x00R\vkeyPatterns\x12,\n" +
 	"\x04stop\x18\x1b \x01(\v2\x16.troupe.v1.CatalogStopH\x00R\x04stop\x12H\n" +
-	"\x0eplacement_mode\x18\x1c \x01(\v2\x1f.troupe.v1.CatalogPlacementModeH\x00R\rplacementMode\x12K\n" +
+	"\x0eplacement_mode\x18\x1c \x01(\v2\x1f.troupe.v1.CatalogPlacementModeH\x00R\rplacementMode\x12>\n" +
+	"\n" +
+	"quarantine\x18\x1d \x01(\v2\x1c.troupe.v1.CatalogQuarantineH\x00R\n" +
+	"quarantine\x12K\n" +
 	"\x0fdurable_offsets\x18* \x01(\v2 .troupe.v1.CatalogDurableOffsetsH\x00R\x0edurableOffsetsB\b\n" +
 	"\x06change\"\x88\x02\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
@@ -4716,7 +4823,13 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vdescription\x18\x03 \x01(\fR\vdescription\x12\x14\n" +
 	"\x05flags\x18\x04 \x01(\rR\x05flags\"*\n" +
 	"\x14CatalogPlacementMode\x12\x12\n" +
-	"\x04mode\x18\x01 \x01(\rR\x04mode\"(\n" +
+	"\x04mode\x18\x01 \x01(\rR\x04mode\"\x87\x01\n" +
+	"\x11CatalogQuarantine\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\rR\x06member\x12\x16\n" +
+	"\x06forced\x18\x02 \x01(\bR\x06forced\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x0e\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\x12\x18\n" +
+	"\arepeats\x18\x05 \x01(\rR\arepeats\"(\n" +
 	"\x0eCatalogBalance\x12\x16\n" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\"F\n" +
 	"\x12CatalogIncarnation\x12\x0e\n" +
@@ -4873,7 +4986,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05stale\x18\x18 \x03(\rR\x05stale\x12\x1a\n" +
 	"\bunlinked\x18\x19 \x03(\rR\bunlinked\x12\x16\n" +
 	"\x06wanted\x18\x1a \x03(\rR\x06wanted\x12#\n" +
-	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\"\xd0\t\n" +
+	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\"\x8e\n" +
+	"\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4909,7 +5023,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0fpeak_data_nodes\x18\x17 \x01(\rR\rpeakDataNodes\x12!\n" +
 	"\fkey_patterns\x18\x18 \x01(\fR\vkeyPatterns\x12)\n" +
 	"\x10replicated_epoch\x18\x19 \x01(\x04R\x0freplicatedEpoch\x12%\n" +
-	"\x0eplacement_mode\x18\x1a \x01(\rR\rplacementMode\"\x81\x01\n" +
+	"\x0eplacement_mode\x18\x1a \x01(\rR\rplacementMode\x12<\n" +
+	"\n" +
+	"quarantine\x18\x1b \x01(\v2\x1c.troupe.v1.CatalogQuarantineR\n" +
+	"quarantine\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
@@ -4948,7 +5065,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
@@ -4979,28 +5096,29 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogLibrary)(nil),             // 26: troupe.v1.CatalogLibrary
 	(*CatalogFunction)(nil),            // 27: troupe.v1.CatalogFunction
 	(*CatalogPlacementMode)(nil),       // 28: troupe.v1.CatalogPlacementMode
-	(*CatalogBalance)(nil),             // 29: troupe.v1.CatalogBalance
-	(*CatalogIncarnation)(nil),         // 30: troupe.v1.CatalogIncarnation
-	(*CatalogPlaceReplicas)(nil),       // 31: troupe.v1.CatalogPlaceReplicas
-	(*CatalogPlacement)(nil),           // 32: troupe.v1.CatalogPlacement
-	(*CatalogReplicaAdd)(nil),          // 33: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 34: troupe.v1.CatalogReplicaDrop
-	(*CatalogFailover)(nil),            // 35: troupe.v1.CatalogFailover
-	(*CatalogRaiseVersion)(nil),        // 36: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 37: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 38: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 39: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 40: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 41: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 42: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 43: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 44: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 45: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 46: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 47: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 48: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 49: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 50: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogQuarantine)(nil),          // 29: troupe.v1.CatalogQuarantine
+	(*CatalogBalance)(nil),             // 30: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 31: troupe.v1.CatalogIncarnation
+	(*CatalogPlaceReplicas)(nil),       // 32: troupe.v1.CatalogPlaceReplicas
+	(*CatalogPlacement)(nil),           // 33: troupe.v1.CatalogPlacement
+	(*CatalogReplicaAdd)(nil),          // 34: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 35: troupe.v1.CatalogReplicaDrop
+	(*CatalogFailover)(nil),            // 36: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 37: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 38: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 39: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 40: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 41: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 42: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 43: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 44: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 45: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 46: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 47: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 48: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 49: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 50: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 51: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -5019,71 +5137,73 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	22, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
 	23, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
 	24, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	29, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	33, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	34, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	31, // 19: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
-	35, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
-	36, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	37, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	39, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	30, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	34, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	35, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	32, // 19: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
+	36, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	37, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	38, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	40, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
 	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
 	8,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
 	20, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	48, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	49, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
 	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	38, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	39, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
 	28, // 30: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
-	7,  // 31: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
-	42, // 32: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	21, // 33: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	42, // 34: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	40, // 35: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	9,  // 36: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 37: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	9,  // 38: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 39: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	6,  // 40: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
-	40, // 41: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	40, // 42: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	41, // 43: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	21, // 44: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	21, // 45: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	21, // 46: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	26, // 47: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	26, // 48: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	27, // 49: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	32, // 50: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
-	30, // 51: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	30, // 52: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 53: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	30, // 54: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	30, // 55: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	30, // 56: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
-	30, // 57: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
-	40, // 58: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	30, // 59: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	30, // 60: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	30, // 61: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	30, // 62: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	30, // 63: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 64: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	43, // 65: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	44, // 66: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	42, // 67: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	45, // 68: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	21, // 69: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 70: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	50, // 71: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	49, // 72: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	5,  // 73: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	45, // 74: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	47, // 75: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	76, // [76:76] is the sub-list for method output_type
-	76, // [76:76] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	29, // 31: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	7,  // 32: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	43, // 33: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	21, // 34: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	43, // 35: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	41, // 36: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	9,  // 37: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 38: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	9,  // 39: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 40: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	6,  // 41: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	41, // 42: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	41, // 43: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	42, // 44: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	21, // 45: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	21, // 46: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	21, // 47: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	26, // 48: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	26, // 49: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	27, // 50: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	33, // 51: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
+	31, // 52: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	31, // 53: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 54: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	31, // 55: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	31, // 56: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	31, // 57: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
+	31, // 58: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
+	41, // 59: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	31, // 60: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	31, // 61: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	31, // 62: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	31, // 63: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	31, // 64: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 65: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	44, // 66: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	45, // 67: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	43, // 68: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	46, // 69: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	21, // 70: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 71: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	51, // 72: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	50, // 73: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	5,  // 74: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	46, // 75: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	48, // 76: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	29, // 77: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	78, // [78:78] is the sub-list for method output_type
+	78, // [78:78] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -5123,6 +5243,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_KeyPatterns)(nil),
 		(*CatalogEntry_Stop)(nil),
 		(*CatalogEntry_PlacementMode)(nil),
+		(*CatalogEntry_Quarantine)(nil),
 		(*CatalogEntry_DurableOffsets)(nil),
 	}
 	type x struct{}
@@ -5131,7 +5252,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

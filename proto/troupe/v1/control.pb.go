@@ -239,11 +239,13 @@ type Heartbeat struct {
 	// The members that the node has recently been unable to use as replicas, because they are unreachable or full.
 	UnusableReplicas []uint32 `protobuf:"varint,9,rep,packed,name=unusable_replicas,json=unusableReplicas,proto3" json:"unusable_replicas,omitempty"`
 	// These fields and max_memory are a catalog.Resources.
-	Memory        int64    `protobuf:"varint,20,opt,name=memory,proto3" json:"memory,omitempty"`
-	Evicts        bool     `protobuf:"varint,21,opt,name=evicts,proto3" json:"evicts,omitempty"`
-	DiskFull      bool     `protobuf:"varint,22,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
-	EvictsAllKeys bool     `protobuf:"varint,23,opt,name=evicts_all_keys,json=evictsAllKeys,proto3" json:"evicts_all_keys,omitempty"`
-	Traffic       *Traffic `protobuf:"bytes,24,opt,name=traffic,proto3" json:"traffic,omitempty"`
+	Memory        int64          `protobuf:"varint,20,opt,name=memory,proto3" json:"memory,omitempty"`
+	Evicts        bool           `protobuf:"varint,21,opt,name=evicts,proto3" json:"evicts,omitempty"`
+	DiskFull      bool           `protobuf:"varint,22,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
+	EvictsAllKeys bool           `protobuf:"varint,23,opt,name=evicts_all_keys,json=evictsAllKeys,proto3" json:"evicts_all_keys,omitempty"`
+	Traffic       *Traffic       `protobuf:"bytes,24,opt,name=traffic,proto3" json:"traffic,omitempty"`
+	Vitals        *Vitals        `protobuf:"bytes,25,opt,name=vitals,proto3" json:"vitals,omitempty"`
+	Observations  []*Observation `protobuf:"bytes,26,rep,name=observations,proto3" json:"observations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -376,6 +378,150 @@ func (x *Heartbeat) GetTraffic() *Traffic {
 	return nil
 }
 
+func (x *Heartbeat) GetVitals() *Vitals {
+	if x != nil {
+		return x.Vitals
+	}
+	return nil
+}
+
+func (x *Heartbeat) GetObservations() []*Observation {
+	if x != nil {
+		return x.Observations
+	}
+	return nil
+}
+
+// Vitals is a slownode.Vitals.
+type Vitals struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	UsedMillicores    uint32                 `protobuf:"varint,1,opt,name=used_millicores,json=usedMillicores,proto3" json:"used_millicores,omitempty"`
+	Millicores        uint32                 `protobuf:"varint,2,opt,name=millicores,proto3" json:"millicores,omitempty"`
+	ClientBytesPerSec int64                  `protobuf:"varint,3,opt,name=client_bytes_per_sec,json=clientBytesPerSec,proto3" json:"client_bytes_per_sec,omitempty"`
+	DiskMillis        uint32                 `protobuf:"varint,4,opt,name=disk_millis,json=diskMillis,proto3" json:"disk_millis,omitempty"`
+	Checkpointing     bool                   `protobuf:"varint,5,opt,name=checkpointing,proto3" json:"checkpointing,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Vitals) Reset() {
+	*x = Vitals{}
+	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Vitals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Vitals) ProtoMessage() {}
+
+func (x *Vitals) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Vitals.ProtoReflect.Descriptor instead.
+func (*Vitals) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Vitals) GetUsedMillicores() uint32 {
+	if x != nil {
+		return x.UsedMillicores
+	}
+	return 0
+}
+
+func (x *Vitals) GetMillicores() uint32 {
+	if x != nil {
+		return x.Millicores
+	}
+	return 0
+}
+
+func (x *Vitals) GetClientBytesPerSec() int64 {
+	if x != nil {
+		return x.ClientBytesPerSec
+	}
+	return 0
+}
+
+func (x *Vitals) GetDiskMillis() uint32 {
+	if x != nil {
+		return x.DiskMillis
+	}
+	return 0
+}
+
+func (x *Vitals) GetCheckpointing() bool {
+	if x != nil {
+		return x.Checkpointing
+	}
+	return false
+}
+
+// Observation is a slownode.Observation.
+type Observation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Member        uint32                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
+	Millis        uint32                 `protobuf:"varint,2,opt,name=millis,proto3" json:"millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Observation) Reset() {
+	*x = Observation{}
+	mi := &file_troupe_v1_control_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Observation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Observation) ProtoMessage() {}
+
+func (x *Observation) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Observation.ProtoReflect.Descriptor instead.
+func (*Observation) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Observation) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *Observation) GetMillis() uint32 {
+	if x != nil {
+		return x.Millis
+	}
+	return 0
+}
+
 // Traffic is a placement.Traffic.
 type Traffic struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -391,7 +537,7 @@ type Traffic struct {
 
 func (x *Traffic) Reset() {
 	*x = Traffic{}
-	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	mi := &file_troupe_v1_control_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -403,7 +549,7 @@ func (x *Traffic) String() string {
 func (*Traffic) ProtoMessage() {}
 
 func (x *Traffic) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	mi := &file_troupe_v1_control_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -416,7 +562,7 @@ func (x *Traffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Traffic.ProtoReflect.Descriptor instead.
 func (*Traffic) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{3}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Traffic) GetCommandsPerSec() uint32 {
@@ -478,7 +624,7 @@ type ShardLoad struct {
 
 func (x *ShardLoad) Reset() {
 	*x = ShardLoad{}
-	mi := &file_troupe_v1_control_proto_msgTypes[4]
+	mi := &file_troupe_v1_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +636,7 @@ func (x *ShardLoad) String() string {
 func (*ShardLoad) ProtoMessage() {}
 
 func (x *ShardLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[4]
+	mi := &file_troupe_v1_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +649,7 @@ func (x *ShardLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardLoad.ProtoReflect.Descriptor instead.
 func (*ShardLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{4}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ShardLoad) GetShard() uint32 {
@@ -578,7 +724,7 @@ type MoveProgress struct {
 
 func (x *MoveProgress) Reset() {
 	*x = MoveProgress{}
-	mi := &file_troupe_v1_control_proto_msgTypes[5]
+	mi := &file_troupe_v1_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +736,7 @@ func (x *MoveProgress) String() string {
 func (*MoveProgress) ProtoMessage() {}
 
 func (x *MoveProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[5]
+	mi := &file_troupe_v1_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +749,7 @@ func (x *MoveProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveProgress.ProtoReflect.Descriptor instead.
 func (*MoveProgress) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{5}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MoveProgress) GetShard() uint32 {
@@ -668,7 +814,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_troupe_v1_control_proto_msgTypes[6]
+	mi := &file_troupe_v1_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -680,7 +826,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[6]
+	mi := &file_troupe_v1_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -693,7 +839,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{6}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *HeartbeatAck) GetSequence() uint64 {
@@ -735,7 +881,7 @@ type ProposalResult struct {
 
 func (x *ProposalResult) Reset() {
 	*x = ProposalResult{}
-	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	mi := &file_troupe_v1_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +893,7 @@ func (x *ProposalResult) String() string {
 func (*ProposalResult) ProtoMessage() {}
 
 func (x *ProposalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	mi := &file_troupe_v1_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +906,7 @@ func (x *ProposalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResult.ProtoReflect.Descriptor instead.
 func (*ProposalResult) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ProposalResult) GetEpoch() uint64 {
@@ -832,7 +978,7 @@ type Shortage struct {
 
 func (x *Shortage) Reset() {
 	*x = Shortage{}
-	mi := &file_troupe_v1_control_proto_msgTypes[8]
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +990,7 @@ func (x *Shortage) String() string {
 func (*Shortage) ProtoMessage() {}
 
 func (x *Shortage) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[8]
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +1003,7 @@ func (x *Shortage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortage.ProtoReflect.Descriptor instead.
 func (*Shortage) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{8}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Shortage) GetNode() []byte {
@@ -903,7 +1049,7 @@ type JoinWait struct {
 
 func (x *JoinWait) Reset() {
 	*x = JoinWait{}
-	mi := &file_troupe_v1_control_proto_msgTypes[9]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +1061,7 @@ func (x *JoinWait) String() string {
 func (*JoinWait) ProtoMessage() {}
 
 func (x *JoinWait) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[9]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +1074,7 @@ func (x *JoinWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinWait.ProtoReflect.Descriptor instead.
 func (*JoinWait) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{9}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JoinWait) GetNode() []byte {
@@ -986,13 +1132,14 @@ type LeaderReport struct {
 	Headroom      int64          `protobuf:"varint,7,opt,name=headroom,proto3" json:"headroom,omitempty"`
 	FirstFull     uint32         `protobuf:"varint,8,opt,name=first_full,json=firstFull,proto3" json:"first_full,omitempty"`
 	Density       *Density       `protobuf:"bytes,9,opt,name=density,proto3" json:"density,omitempty"`
+	Slow          []*SlowMember  `protobuf:"bytes,10,rep,name=slow,proto3" json:"slow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LeaderReport) Reset() {
 	*x = LeaderReport{}
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1151,7 @@ func (x *LeaderReport) String() string {
 func (*LeaderReport) ProtoMessage() {}
 
 func (x *LeaderReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1164,7 @@ func (x *LeaderReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderReport.ProtoReflect.Descriptor instead.
 func (*LeaderReport) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LeaderReport) GetHeartbeats() []*HeartbeatAge {
@@ -1083,6 +1230,90 @@ func (x *LeaderReport) GetDensity() *Density {
 	return nil
 }
 
+func (x *LeaderReport) GetSlow() []*SlowMember {
+	if x != nil {
+		return x.Slow
+	}
+	return nil
+}
+
+// SlowMember is a catalog.SlowMember.
+type SlowMember struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Member        uint32                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
+	Disk          bool                   `protobuf:"varint,2,opt,name=disk,proto3" json:"disk,omitempty"`
+	Millis        int64                  `protobuf:"varint,3,opt,name=millis,proto3" json:"millis,omitempty"`
+	UsualMillis   int64                  `protobuf:"varint,4,opt,name=usual_millis,json=usualMillis,proto3" json:"usual_millis,omitempty"`
+	Obstacle      uint32                 `protobuf:"varint,5,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlowMember) Reset() {
+	*x = SlowMember{}
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlowMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlowMember) ProtoMessage() {}
+
+func (x *SlowMember) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlowMember.ProtoReflect.Descriptor instead.
+func (*SlowMember) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SlowMember) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *SlowMember) GetDisk() bool {
+	if x != nil {
+		return x.Disk
+	}
+	return false
+}
+
+func (x *SlowMember) GetMillis() int64 {
+	if x != nil {
+		return x.Millis
+	}
+	return 0
+}
+
+func (x *SlowMember) GetUsualMillis() int64 {
+	if x != nil {
+		return x.UsualMillis
+	}
+	return 0
+}
+
+func (x *SlowMember) GetObstacle() uint32 {
+	if x != nil {
+		return x.Obstacle
+	}
+	return 0
+}
+
 // Density is a placement.Density.
 type Density struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -1099,7 +1330,7 @@ type Density struct {
 
 func (x *Density) Reset() {
 	*x = Density{}
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1342,7 @@ func (x *Density) String() string {
 func (*Density) ProtoMessage() {}
 
 func (x *Density) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1355,7 @@ func (x *Density) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Density.ProtoReflect.Descriptor instead.
 func (*Density) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Density) GetCause() uint32 {
@@ -1188,7 +1419,7 @@ type MemberUsage struct {
 
 func (x *MemberUsage) Reset() {
 	*x = MemberUsage{}
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1431,7 @@ func (x *MemberUsage) String() string {
 func (*MemberUsage) ProtoMessage() {}
 
 func (x *MemberUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1444,7 @@ func (x *MemberUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberUsage.ProtoReflect.Descriptor instead.
 func (*MemberUsage) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MemberUsage) GetMember() uint32 {
@@ -1249,7 +1480,7 @@ type HeartbeatAge struct {
 
 func (x *HeartbeatAge) Reset() {
 	*x = HeartbeatAge{}
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1492,7 @@ func (x *HeartbeatAge) String() string {
 func (*HeartbeatAge) ProtoMessage() {}
 
 func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1505,7 @@ func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAge.ProtoReflect.Descriptor instead.
 func (*HeartbeatAge) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HeartbeatAge) GetMember() uint32 {
@@ -1313,7 +1544,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1556,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1569,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -1393,7 +1624,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1636,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1649,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Suspicion) GetPrimary() uint32 {
@@ -1438,7 +1669,7 @@ type IncarnationResponse struct {
 
 func (x *IncarnationResponse) Reset() {
 	*x = IncarnationResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1681,7 @@ func (x *IncarnationResponse) String() string {
 func (*IncarnationResponse) ProtoMessage() {}
 
 func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1694,7 @@ func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncarnationResponse.ProtoReflect.Descriptor instead.
 func (*IncarnationResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *IncarnationResponse) GetIncarnation() uint64 {
@@ -1485,7 +1716,7 @@ type LogPositionResponse struct {
 
 func (x *LogPositionResponse) Reset() {
 	*x = LogPositionResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1728,7 @@ func (x *LogPositionResponse) String() string {
 func (*LogPositionResponse) ProtoMessage() {}
 
 func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1741,7 @@ func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPositionResponse.ProtoReflect.Descriptor instead.
 func (*LogPositionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LogPositionResponse) GetRecoveries() uint64 {
@@ -1545,7 +1776,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +1788,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +1801,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MembershipResponse) GetIsMember() bool {
@@ -1601,7 +1832,7 @@ type RecoveryPointRequest struct {
 
 func (x *RecoveryPointRequest) Reset() {
 	*x = RecoveryPointRequest{}
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1844,7 @@ func (x *RecoveryPointRequest) String() string {
 func (*RecoveryPointRequest) ProtoMessage() {}
 
 func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1857,7 @@ func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryPointRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RecoveryPointRequest) GetStep() uint32 {
@@ -1677,7 +1908,7 @@ type RecoveryPointResponse struct {
 
 func (x *RecoveryPointResponse) Reset() {
 	*x = RecoveryPointResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[20]
+	mi := &file_troupe_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1689,7 +1920,7 @@ func (x *RecoveryPointResponse) String() string {
 func (*RecoveryPointResponse) ProtoMessage() {}
 
 func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[20]
+	mi := &file_troupe_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1702,7 +1933,7 @@ func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryPointResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RecoveryPointResponse) GetPosition() uint64 {
@@ -1743,7 +1974,7 @@ type KeyCounts struct {
 
 func (x *KeyCounts) Reset() {
 	*x = KeyCounts{}
-	mi := &file_troupe_v1_control_proto_msgTypes[21]
+	mi := &file_troupe_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +1986,7 @@ func (x *KeyCounts) String() string {
 func (*KeyCounts) ProtoMessage() {}
 
 func (x *KeyCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[21]
+	mi := &file_troupe_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +1999,7 @@ func (x *KeyCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCounts.ProtoReflect.Descriptor instead.
 func (*KeyCounts) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KeyCounts) GetShards() []*CatalogKeys {
@@ -1801,7 +2032,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\vRaftMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\fR\amessage\"\x86\x04\n" +
+	"\amessage\x18\x03 \x01(\fR\amessage\"\xed\x04\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
@@ -1817,7 +2048,21 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x06evicts\x18\x15 \x01(\bR\x06evicts\x12\x1b\n" +
 	"\tdisk_full\x18\x16 \x01(\bR\bdiskFull\x12&\n" +
 	"\x0fevicts_all_keys\x18\x17 \x01(\bR\revictsAllKeys\x12,\n" +
-	"\atraffic\x18\x18 \x01(\v2\x12.troupe.v1.TrafficR\atraffic\"\xde\x01\n" +
+	"\atraffic\x18\x18 \x01(\v2\x12.troupe.v1.TrafficR\atraffic\x12)\n" +
+	"\x06vitals\x18\x19 \x01(\v2\x11.troupe.v1.VitalsR\x06vitals\x12:\n" +
+	"\fobservations\x18\x1a \x03(\v2\x16.troupe.v1.ObservationR\fobservations\"\xc9\x01\n" +
+	"\x06Vitals\x12'\n" +
+	"\x0fused_millicores\x18\x01 \x01(\rR\x0eusedMillicores\x12\x1e\n" +
+	"\n" +
+	"millicores\x18\x02 \x01(\rR\n" +
+	"millicores\x12/\n" +
+	"\x14client_bytes_per_sec\x18\x03 \x01(\x03R\x11clientBytesPerSec\x12\x1f\n" +
+	"\vdisk_millis\x18\x04 \x01(\rR\n" +
+	"diskMillis\x12$\n" +
+	"\rcheckpointing\x18\x05 \x01(\bR\rcheckpointing\"=\n" +
+	"\vObservation\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\rR\x06member\x12\x16\n" +
+	"\x06millis\x18\x02 \x01(\rR\x06millis\"\xde\x01\n" +
 	"\aTraffic\x12(\n" +
 	"\x10commands_per_sec\x18\x01 \x01(\rR\x0ecommandsPerSec\x12$\n" +
 	"\x0elinked_per_sec\x18\x02 \x01(\rR\flinkedPerSec\x12'\n" +
@@ -1868,7 +2113,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\rR\x06reason\x12\x18\n" +
 	"\aawaited\x18\x04 \x03(\fR\aawaited\x12\x18\n" +
 	"\aelapsed\x18\x05 \x01(\x03R\aelapsed\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\x03R\x05limit\"\xf8\x02\n" +
+	"\x05limit\x18\x06 \x01(\x03R\x05limit\"\xa3\x03\n" +
 	"\fLeaderReport\x127\n" +
 	"\n" +
 	"heartbeats\x18\x01 \x03(\v2\x17.troupe.v1.HeartbeatAgeR\n" +
@@ -1881,7 +2126,16 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\bheadroom\x18\a \x01(\x03R\bheadroom\x12\x1d\n" +
 	"\n" +
 	"first_full\x18\b \x01(\rR\tfirstFull\x12,\n" +
-	"\adensity\x18\t \x01(\v2\x12.troupe.v1.DensityR\adensity\"\xe0\x01\n" +
+	"\adensity\x18\t \x01(\v2\x12.troupe.v1.DensityR\adensity\x12)\n" +
+	"\x04slow\x18\n" +
+	" \x03(\v2\x15.troupe.v1.SlowMemberR\x04slow\"\x8f\x01\n" +
+	"\n" +
+	"SlowMember\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\rR\x06member\x12\x12\n" +
+	"\x04disk\x18\x02 \x01(\bR\x04disk\x12\x16\n" +
+	"\x06millis\x18\x03 \x01(\x03R\x06millis\x12!\n" +
+	"\fusual_millis\x18\x04 \x01(\x03R\vusualMillis\x12\x1a\n" +
+	"\bobstacle\x18\x05 \x01(\rR\bobstacle\"\xe0\x01\n" +
 	"\aDensity\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\rR\x05cause\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\x03R\x04data\x12\x1a\n" +
@@ -1947,54 +2201,60 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_troupe_v1_control_proto_goTypes = []any{
 	(*Envelope)(nil),              // 0: troupe.v1.Envelope
 	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
 	(*Heartbeat)(nil),             // 2: troupe.v1.Heartbeat
-	(*Traffic)(nil),               // 3: troupe.v1.Traffic
-	(*ShardLoad)(nil),             // 4: troupe.v1.ShardLoad
-	(*MoveProgress)(nil),          // 5: troupe.v1.MoveProgress
-	(*HeartbeatAck)(nil),          // 6: troupe.v1.HeartbeatAck
-	(*ProposalResult)(nil),        // 7: troupe.v1.ProposalResult
-	(*Shortage)(nil),              // 8: troupe.v1.Shortage
-	(*JoinWait)(nil),              // 9: troupe.v1.JoinWait
-	(*LeaderReport)(nil),          // 10: troupe.v1.LeaderReport
-	(*Density)(nil),               // 11: troupe.v1.Density
-	(*MemberUsage)(nil),           // 12: troupe.v1.MemberUsage
-	(*HeartbeatAge)(nil),          // 13: troupe.v1.HeartbeatAge
-	(*PlannedMove)(nil),           // 14: troupe.v1.PlannedMove
-	(*Suspicion)(nil),             // 15: troupe.v1.Suspicion
-	(*IncarnationResponse)(nil),   // 16: troupe.v1.IncarnationResponse
-	(*LogPositionResponse)(nil),   // 17: troupe.v1.LogPositionResponse
-	(*MembershipResponse)(nil),    // 18: troupe.v1.MembershipResponse
-	(*RecoveryPointRequest)(nil),  // 19: troupe.v1.RecoveryPointRequest
-	(*RecoveryPointResponse)(nil), // 20: troupe.v1.RecoveryPointResponse
-	(*KeyCounts)(nil),             // 21: troupe.v1.KeyCounts
-	(*CatalogPosition)(nil),       // 22: troupe.v1.CatalogPosition
-	(*CatalogRecoveryPoint)(nil),  // 23: troupe.v1.CatalogRecoveryPoint
-	(*CatalogKeys)(nil),           // 24: troupe.v1.CatalogKeys
+	(*Vitals)(nil),                // 3: troupe.v1.Vitals
+	(*Observation)(nil),           // 4: troupe.v1.Observation
+	(*Traffic)(nil),               // 5: troupe.v1.Traffic
+	(*ShardLoad)(nil),             // 6: troupe.v1.ShardLoad
+	(*MoveProgress)(nil),          // 7: troupe.v1.MoveProgress
+	(*HeartbeatAck)(nil),          // 8: troupe.v1.HeartbeatAck
+	(*ProposalResult)(nil),        // 9: troupe.v1.ProposalResult
+	(*Shortage)(nil),              // 10: troupe.v1.Shortage
+	(*JoinWait)(nil),              // 11: troupe.v1.JoinWait
+	(*LeaderReport)(nil),          // 12: troupe.v1.LeaderReport
+	(*SlowMember)(nil),            // 13: troupe.v1.SlowMember
+	(*Density)(nil),               // 14: troupe.v1.Density
+	(*MemberUsage)(nil),           // 15: troupe.v1.MemberUsage
+	(*HeartbeatAge)(nil),          // 16: troupe.v1.HeartbeatAge
+	(*PlannedMove)(nil),           // 17: troupe.v1.PlannedMove
+	(*Suspicion)(nil),             // 18: troupe.v1.Suspicion
+	(*IncarnationResponse)(nil),   // 19: troupe.v1.IncarnationResponse
+	(*LogPositionResponse)(nil),   // 20: troupe.v1.LogPositionResponse
+	(*MembershipResponse)(nil),    // 21: troupe.v1.MembershipResponse
+	(*RecoveryPointRequest)(nil),  // 22: troupe.v1.RecoveryPointRequest
+	(*RecoveryPointResponse)(nil), // 23: troupe.v1.RecoveryPointResponse
+	(*KeyCounts)(nil),             // 24: troupe.v1.KeyCounts
+	(*CatalogPosition)(nil),       // 25: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 26: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 27: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
-	4,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
-	5,  // 1: troupe.v1.Heartbeat.moves:type_name -> troupe.v1.MoveProgress
-	3,  // 2: troupe.v1.Heartbeat.traffic:type_name -> troupe.v1.Traffic
-	22, // 3: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
-	9,  // 4: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
-	8,  // 5: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
-	13, // 6: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
-	5,  // 7: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
-	14, // 8: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
-	9,  // 9: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
-	12, // 10: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
-	11, // 11: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
-	23, // 12: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
-	24, // 13: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	6,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
+	7,  // 1: troupe.v1.Heartbeat.moves:type_name -> troupe.v1.MoveProgress
+	5,  // 2: troupe.v1.Heartbeat.traffic:type_name -> troupe.v1.Traffic
+	3,  // 3: troupe.v1.Heartbeat.vitals:type_name -> troupe.v1.Vitals
+	4,  // 4: troupe.v1.Heartbeat.observations:type_name -> troupe.v1.Observation
+	25, // 5: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	11, // 6: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
+	10, // 7: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
+	16, // 8: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
+	7,  // 9: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
+	17, // 10: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
+	11, // 11: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
+	15, // 12: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
+	14, // 13: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
+	13, // 14: troupe.v1.LeaderReport.slow:type_name -> troupe.v1.SlowMember
+	26, // 15: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	27, // 16: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_control_proto_init() }
@@ -2009,7 +2269,7 @@ func file_troupe_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

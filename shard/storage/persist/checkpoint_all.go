@@ -39,7 +39,7 @@ func (s *Store) Stats() Stats {
 	s.checkpoints.mu.Lock()
 	defer s.checkpoints.mu.Unlock()
 	st := s.checkpoints.stats
-	st.SyncDuration = s.syncer.timer.latest()
+	st.SyncDuration = s.SyncDelay().Latest
 	return st
 }
 

@@ -9,6 +9,8 @@ import (
 const (
 	// delayMemory is how long a finished operation counts in Delay.Recent.
 	delayMemory = 10 * time.Second
+	// latestMemory is how long the last operation counts in Delay.Latest.
+	latestMemory = 3 * time.Second
 	// maxTimedWriteBytes limits a single write, so that a large value is not mistaken for a disk that hangs.
 	maxTimedWriteBytes = 4 << 20
 )
@@ -16,6 +18,7 @@ const (
 // Delay says how long a kind of disk operation takes.
 type Delay struct {
 	Current time.Duration // the age of the operation in progress, or 0
+	Latest  time.Duration // the longer of Current and the last operation, if that has just ended
 	Recent  time.Duration // the longest operation of about the last ten seconds, including the one in progress
 }
 
@@ -54,18 +57,13 @@ func (t *delayTimer) read() (d Delay) {
 	if t.depth > 0 {
 		d.Current = time.Since(t.began)
 	}
+	if d.Latest = d.Current; time.Since(t.began)-t.last <= latestMemory {
+		d.Latest = max(d.Current, t.last)
+	}
 	if d.Recent = d.Current; time.Since(t.longestAt) <= delayMemory {
 		d.Recent = max(d.Current, t.longest)
 	}
 	return d
-}
-
-// latest returns the longer of the current operation and the last one, unless that is no longer recent.
-func (t *delayTimer) latest() time.Duration {
-	d := t.read()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return max(d.Current, min(t.last, d.Recent))
 }
 
 // SyncDelay returns how long the journal's syncs take. It never waits for the disk.
@@ -77,7 +75,7 @@ func (s *Store) CommitDelay() Delay {
 	d := s.writeTimer.read()
 	if s.syncsFirst() {
 		syncs := s.SyncDelay()
-		d = Delay{max(d.Current, syncs.Current), max(d.Recent, syncs.Recent)}
+		d = Delay{max(d.Current, syncs.Current), max(d.Latest, syncs.Latest), max(d.Recent, syncs.Recent)}
 	}
 	return d
 }

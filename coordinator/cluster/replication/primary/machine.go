@@ -129,7 +129,7 @@ func (m *Machine) OnTick(h Health) []Action {
 	case m.awaitedTicks > MaxSilentTicks, m.awaitedTicks > SuspectedSilentTicks && h.Suspected:
 		m.mustDrop, m.awaitedTicks = true, 0
 		m.fail(ErrUnresponsive)
-	case h.Unresponsive && m.membership != asynchronous && m.failure == nil:
+	case (h.Unresponsive || m.view.TooSlow) && m.membership != asynchronous && m.failure == nil:
 		m.fail(ErrUnresponsive)
 	case m.membership != listed || m.failure != nil:
 	case h.Outgrown:

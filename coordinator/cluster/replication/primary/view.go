@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // View is what one topology says about one replica of the local node.
@@ -12,8 +13,10 @@ type View struct {
 	Epoch uint64 // the topology's epoch
 	// Gone is set if the replica is down, or if its incarnation has ended.
 	Gone bool
-	// Leaving is set if the replica's node is being drained or is about to restart.
+	// Leaving is set if the replica's node is being drained, is quarantined or is about to restart.
 	Leaving bool
+	// TooSlow is set if the replica must be dropped before its replacement is in sync; see topology.Quarantine.
+	TooSlow bool
 	// ClusterStopping is set while the whole cluster stops. The catalog then keeps all sets as they are.
 	ClusterStopping bool
 
@@ -29,7 +32,8 @@ type View struct {
 	Selected topology.ShardSet
 	// Unconfirmed lists the selected shards that the replica is not known to hold, those with the fewest copies first.
 	Unconfirmed []Shard
-	// Returning lists the shards that can be switched back to the replica, because it is their preferred primary.
+	// Returning lists the shards to switch over to the replica, because it is their preferred primary or the local node
+	// is quarantined.
 	Returning []int
 }
 
@@ -54,11 +58,16 @@ func ViewOf(topo *topology.Topology, id topology.Replica) View {
 	if v.Gone = self == nil || m == nil || m.IncarnationID != id.IncarnationID || m.State == topology.Down; v.Gone {
 		return v
 	}
-	v.Leaving = m.State == topology.Leaving
+	v.Leaving = m.State == topology.Leaving || topo.Quarantine.Member == m.Number
+	v.TooSlow = topo.Quarantine == topology.Quarantine{Member: m.Number, Forced: true}
 	for i := range topo.Assignments {
 		a := &topo.Assignments[i]
 		if a.Primary == topo.Self {
 			v.addShard(i, a, m, topo.ReplicationFactor)
+			v.TooSlow = v.TooSlow && !a.Wanted.Contains(m.Number)
+			if topo.Quarantine.Member == topo.Self && successor(topo, a) == m.Number {
+				v.Returning = append(v.Returning, i)
+			}
 		}
 		if a.MoveTarget == topo.Self && a.MoveReplicas.Contains(m.Number) {
 			arriving := i
@@ -71,6 +80,18 @@ func ViewOf(topo *topology.Topology, id topology.Replica) View {
 	}
 	slices.SortStableFunc(v.Unconfirmed, func(a, b Shard) int { return cmp.Compare(a.Copies, b.Copies) })
 	return v
+}
+
+// successor returns the replica that can take a shard from the local node now, or 0. Shards with the same replicas have
+// the same successor, so those of a hub stay together.
+func successor(topo *topology.Topology, a *topology.Assignment) topology.MemberNumber {
+	ready := a.Replicas().Filter(func(n topology.MemberNumber) bool {
+		return topo.Member(n).State == topology.Up && placement.MayHandOff(topo.LocalMember(), topo.Member(n))
+	})
+	if ready.Len() == 0 || a.PreferredPrimary != 0 || a.Inherited.Len() > 0 {
+		return 0
+	}
+	return slices.Min(ready.Members())
 }
 
 // addShard adds one of the local node's shards to the view of the replica m.
