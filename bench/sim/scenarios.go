@@ -168,6 +168,11 @@ var baseScenarios = []*Scenario{
 		)},
 		faultCount: 1,
 	},
+	{
+		Name: "repeated-changes", Nodes: []int{3}, ReplicationFactor: 2,
+		workloads: []history.Workload{history.Counters},
+		faults:    []fault{loseCatalogResponse}, clients: 2, faultCount: 1,
+	},
 	{Name: "witness", Nodes: []int{2}, Witnesses: 1, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
 	{Name: "disks", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
 	{

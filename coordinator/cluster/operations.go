@@ -8,9 +8,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
-// Propose submits an entry to the catalog's leader and returns its result. It retries until ctx is done, so the entry
-// may reach the log more than once. That is harmless for entries that name the state that they apply to, but an entry
-// such as NewSettings or NewScriptFlush can take effect again. A refusal is returned as an error.
+// Propose submits an entry to the catalog's leader and returns its result. It retries until ctx is done, but the entry
+// takes effect at most once. A refusal is returned as an error. After any other error, the outcome is unknown.
 func (c *Cluster) Propose(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	return c.proposer.propose(ctx, e)
 }
@@ -60,7 +59,7 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 		}
 		switch {
 		case errors.Is(err, catalog.UnknownMember):
-			return nil // An earlier attempt of this proposal succeeded.
+			return nil // Another request has removed it.
 		case !errors.Is(err, catalog.StalePlan) && !errors.Is(err, catalog.FailoverPending):
 			return err
 		}

@@ -29,6 +29,9 @@ var errNoLeader = errors.New("the catalog has no leader: a majority of the voter
 
 var errStopped = errors.New("the node is stopping")
 
+// errOutcomeForgotten means that a request was repeated too late for the catalog to know whether it has been applied.
+var errOutcomeForgotten = fmt.Errorf("the catalog no longer knows the outcome (%w)", context.DeadlineExceeded)
+
 // proposer submits entries to the catalog's leader. On the leader, it also validates entries that other nodes submit.
 type proposer struct {
 	opts    *Options
@@ -45,14 +48,26 @@ type proposer struct {
 
 // propose implements Cluster.Propose.
 func (p *proposer) propose(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
+	identify := func(s *catalog.State) { s.Identify(e, rand.Uint64()) }
+	p.store.read(identify)
 	if len(e.Encode()) > catalog.MaxEntry {
 		return catalog.Result{}, catalog.TooLarge
 	}
 	for {
 		changed := p.store.nextChange()
 		r, err := p.proposeOnce(ctx, e)
-		if err == nil {
+		switch {
+		case err != nil:
+			if e.Identity != nil {
+				e.Identity.Repeated = true
+			}
+		case r.Refused != catalog.Forgotten:
 			return r, r.Err()
+		case e.GetIdentity().GetRepeated():
+			return catalog.Result{}, errOutcomeForgotten
+		default: // The only attempt has had no effect, so the request can start again.
+			err = r.Refused
+			p.store.read(identify)
 		}
 		select {
 		case <-ctx.Done():
@@ -94,6 +109,9 @@ func (p *proposer) proposeAt(
 func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	if catalog.NeedsSeal(e) {
 		return p.failOver(ctx, e, false)
+	}
+	if r, found := p.store.outcome(e); found { // The checks below could refuse a request that has been applied.
+		return r, nil
 	}
 	if refused, err := p.checkPassword(ctx, e.GetJoin()); err != nil || refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, err

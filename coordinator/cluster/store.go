@@ -253,6 +253,13 @@ func (s *store) preview(e *catalog.Entry) (r catalog.Result, unchanged bool) {
 	return s.state.Preview(e)
 }
 
+// outcome calls catalog.State.Outcome with the lock held.
+func (s *store) outcome(e *catalog.Entry) (r catalog.Result, found bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state.Outcome(e)
+}
+
 // superseded reports whether the given incarnation of this node may never serve again. See catalog.State.Superseded.
 func (s *store) superseded(incarnation uint64) bool {
 	s.mu.Lock()

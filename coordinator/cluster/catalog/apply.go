@@ -21,6 +21,13 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	if err != nil {
 		return Result{Epoch: s.epoch, Refused: Malformed}
 	}
+	r := s.applyOnce(e)
+	r.Request = e.GetRequest()
+	return r
+}
+
+// apply applies e, and starts a new epoch if that changes the state.
+func (s *State) apply(e *Entry) Result {
 	r := s.dispatch(e)
 	if r.Changed {
 		s.epoch++
@@ -28,19 +35,20 @@ func (s *State) Apply(index uint64, data []byte) Result {
 		s.skipSwitchbacks()
 		if invariants.Enabled {
 			if err := s.check(); err != nil {
-				panic(fmt.Sprintf("catalog: entry %d leaves an invalid state: %v", index, err))
+				panic(fmt.Sprintf("catalog: entry %d leaves an invalid state: %v", s.applied, err))
 			}
 		}
 	}
-	r.Request, r.Epoch = e.GetRequest(), s.epoch
+	r.Epoch = s.epoch
 	return r
 }
 
 // Preview reports whether applying e now would be a no-op, and if so returns the result. It examines only settings and
 // script-load entries. The leader keeps such no-ops out of the log, because they can be large and clients can repeat
-// them at will.
+// them at will. A repeated attempt is never a no-op, because its outcome must keep a delayed one from being applied.
 func (s *State) Preview(e *Entry) (r Result, noop bool) {
-	if e.GetSettings() == nil && e.GetSettingsSwap() == nil && e.GetScriptLoad() == nil {
+	if e.GetSettings() == nil && e.GetSettingsSwap() == nil && e.GetScriptLoad() == nil ||
+		e.GetIdentity().GetRepeated() {
 		return Result{}, false
 	}
 	trial := *s

@@ -5,7 +5,7 @@
 // State is the replicated state machine. Every member applies the same entries in the same order. An entry that changes
 // the state increments the epoch, unless it only records a recovery point. A refused entry changes nothing. Most
 // entries carry the epoch, incarnation, term or move ID that their proposer saw, so that a late or duplicate entry has
-// no effect.
+// no effect. The others have an identity, under which the catalog remembers their outcomes (see State.Identify).
 //
 // Lease runs on every node and determines whether the node may serve. LeaseManager runs on the leader, grants the
 // leases and decides which members are down.

@@ -8,10 +8,6 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// maxRememberedSwaps is how many NewFunctionSwap IDs are remembered, so that a duplicate entry is reported as
-// successful instead of stale.
-const maxRememberedSwaps = 64
-
 // Functions is an immutable version of the function libraries. nil is version 0, which has no libraries.
 type Functions = troupev1.CatalogFunctions
 
@@ -20,23 +16,19 @@ func (cfg *sharedConfig) Functions() *Functions { return cfg.functions }
 
 // NewFunctionSwap returns an entry that replaces all function libraries with the given ones, which must be sorted by
 // name. A library without code keeps its current definition. The entry is refused with StaleEpoch unless version is
-// current. id is a random number that identifies the swap.
-func NewFunctionSwap(version, id uint64, libraries []*troupev1.CatalogLibrary) *Entry {
+// current.
+func NewFunctionSwap(version uint64, libraries []*troupev1.CatalogLibrary) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_FunctionSwap{FunctionSwap: &troupev1.CatalogFunctionSwap{
-		Version: version, Id: id, Libraries: libraries,
+		Version: version, Libraries: libraries,
 	}}}
 }
 
 func (s *State) applyFunctionSwap(e *troupev1.CatalogFunctionSwap) Result {
-	current, swaps := s.functions.GetLibraries(), s.functions.GetSwaps()
-	switch {
-	case slices.Contains(swaps, e.GetId()):
-		return unchanged()
-	case e.GetVersion() != s.functions.GetVersion():
+	current := s.functions.GetLibraries()
+	if e.GetVersion() != s.functions.GetVersion() {
 		return refuse(StaleEpoch)
 	}
 	next := &Functions{Version: e.GetVersion() + 1, Libraries: e.GetLibraries()}
-	next.Swaps = append(slices.Clone(swaps[max(0, len(swaps)+1-maxRememberedSwaps):]), e.GetId())
 	for i, l := range next.Libraries {
 		if pos, ok := slices.BinarySearchFunc(current, l, compareLibraries); ok && len(l.GetCode()) == 0 {
 			next.Libraries[i] = current[pos]

@@ -24,14 +24,13 @@ func TestFunctionSwaps(t *testing.T) {
 		want  Refusal
 		codes string
 	}{
-		{"first library", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "A"},
-		{"concurrent swap", NewFunctionSwap(0, 2, libraries("b", "B")), StaleEpoch, "A"},
-		{"add a library", NewFunctionSwap(1, 3, libraries("a", "", "b", "B")), Accepted, "AB"},
-		{"duplicate of the first swap", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "AB"},
-		{"keep an unknown library", NewFunctionSwap(2, 4, libraries("c", "")), Malformed, "AB"},
-		{"out of order", NewFunctionSwap(2, 5, libraries("b", "", "a", "")), Malformed, "AB"},
-		{"too large", NewFunctionSwap(2, 6, libraries("a", strings.Repeat("x", MaxLibraryBytes))), TooLarge, "AB"},
-		{"remove a library", NewFunctionSwap(2, 7, libraries("b", "")), Accepted, "B"},
+		{"first library", NewFunctionSwap(0, libraries("a", "A")), Accepted, "A"},
+		{"concurrent swap", NewFunctionSwap(0, libraries("b", "B")), StaleEpoch, "A"},
+		{"add a library", NewFunctionSwap(1, libraries("a", "", "b", "B")), Accepted, "AB"},
+		{"keep an unknown library", NewFunctionSwap(2, libraries("c", "")), Malformed, "AB"},
+		{"out of order", NewFunctionSwap(2, libraries("b", "", "a", "")), Malformed, "AB"},
+		{"too large", NewFunctionSwap(2, libraries("a", strings.Repeat("x", MaxLibraryBytes))), TooLarge, "AB"},
+		{"remove a library", NewFunctionSwap(2, libraries("b", "")), Accepted, "B"},
 	} {
 		got, codes := apply(c.e).Refused, ""
 		if err := s.Restore(s.Snapshot()); err != nil {

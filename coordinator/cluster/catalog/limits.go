@@ -36,7 +36,7 @@ const (
 	// settings at once.
 	MaxEntry = 1 << 20
 	// MaxSnapshot matches the consensus layer's limit on a snapshot.
-	MaxSnapshot = 3904 << 10
+	MaxSnapshot = 3920 << 10
 	// MaxPreviousIncarnations limits how many ended incarnations with surviving data are remembered. It is enough for
 	// months of restarts, yet leaves most incarnation IDs free for reuse.
 	MaxPreviousIncarnations = topology.MaxIncarnationID / 16

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/consensus"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // TestLargestCatalogFits verifies that the largest possible entry and snapshot are within the consensus layer's limits.
@@ -71,8 +72,10 @@ func TestLargestCatalogFits(t *testing.T) {
 	for range MaxScripts {
 		s.scripts = append(s.scripts, script{"", long(MaxScriptBytes / MaxScripts)})
 	}
-	s.functions = &Functions{Swaps: slices.Repeat([]uint64{math.MaxUint64}, maxRememberedSwaps),
-		Libraries: libraries("a", long(MaxLibraryBytes))}
+	s.functions = &Functions{Libraries: libraries("a", long(MaxLibraryBytes))}
+	s.requests.outcomes = slices.Repeat([]*troupev1.CatalogOutcome{
+		{Id: math.MaxUint64, Epoch: math.MaxUint64, Move: math.MaxUint64},
+	}, maxOutcomes)
 	full := len(s.Snapshot())
 	t.Logf("the largest catalog takes %d bytes, or %d without settings and scripts", full, base)
 	if full > MaxSnapshot {

@@ -58,6 +58,7 @@ const (
 	ClusterStopping
 	DiskRequired
 	MemberHasDisk
+	Forgotten
 
 	numRefusals
 )
@@ -114,6 +115,7 @@ var refusals = [numRefusals]string{
 	ClusterStopping:    "the cluster is stopping",
 	ReplicaUnavailable: "the replica that holds the member's data is stopping or down: retry when it is up again",
 	DiskRequired:       "the cluster's data nodes keep their data on disk, but this node does not",
+	Forgotten:          "too many other changes have overtaken the request",
 	MemberHasDisk:      "the member with this name keeps its data on disk, but this node does not",
 }
 

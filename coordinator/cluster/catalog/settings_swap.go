@@ -32,5 +32,5 @@ func (s *State) applySettingsSwap(e *troupev1.CatalogSettingsSwap) Result {
 			return refuse(StaleEpoch)
 		}
 	}
-	return unchanged() // The entry is a duplicate.
+	return unchanged()
 }

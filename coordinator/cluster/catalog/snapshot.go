@@ -22,6 +22,7 @@ func (s *State) Snapshot() []byte {
 		Functions: s.functions, PeakDataNodes: s.peakDataNodes, ReplicatedEpoch: s.replicatedEpoch,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
 		PlacementMode: uint32(s.mode), Quarantine: s.quarantine.encode(),
+		Outcomes: s.requests.outcomes, ForgottenOutcomes: s.requests.forgotten,
 	}
 	s.incarnationHistory.encode(e)
 	s.encodeLosses(e)
@@ -118,6 +119,7 @@ func (s *State) Restore(data []byte) error {
 		next.scripts = append(next.scripts, script{hex.EncodeToString(digest[:]), string(body)})
 	}
 	next.functions = e.GetFunctions()
+	next.requests = requestLog{outcomes: e.GetOutcomes(), forgotten: e.GetForgottenOutcomes()}
 	if err := next.check(); err != nil {
 		return fmt.Errorf("restore catalog: %w", err)
 	}

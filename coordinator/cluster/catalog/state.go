@@ -51,6 +51,7 @@ type State struct {
 	paused     bool
 	mode       placement.Mode
 	quarantine quarantine
+	requests   requestLog
 	// peakDataNodes is the largest number of data nodes that a join has resulted in.
 	peakDataNodes uint32
 	// clusterVersion is the cluster version in force. See ClusterVersion.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
@@ -37,7 +36,7 @@ func (s *Store) Refresh() { s.Install(s.cluster.Functions()) }
 // SwapFunctions replaces the cluster's libraries with next. It returns false if the current libraries are no longer
 // prev.
 func (s *Store) SwapFunctions(ctx context.Context, prev, next *script.Functions) (swapped bool, err error) {
-	swap := catalog.NewFunctionSwap(prev.Version, rand.Uint64(), encodeLibraries(prev, next))
+	swap := catalog.NewFunctionSwap(prev.Version, encodeLibraries(prev, next))
 	switch _, err := s.cluster.Propose(ctx, swap); {
 	case errors.Is(err, catalog.StaleEpoch):
 		return false, nil

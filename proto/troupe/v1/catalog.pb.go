@@ -26,6 +26,8 @@ type CatalogEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Lets the proposer recognize its entry when the entry is applied. It is 0 if the proposer does not wait.
 	Request uint64 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"`
+	// Is set if the entry must not be applied twice although its proposer may repeat it.
+	Identity *CatalogIdentity `protobuf:"bytes,61,opt,name=identity,proto3" json:"identity,omitempty"`
 	// Types that are valid to be assigned to Change:
 	//
 	//	*CatalogEntry_Bootstrap
@@ -101,6 +103,13 @@ func (x *CatalogEntry) GetRequest() uint64 {
 		return x.Request
 	}
 	return 0
+}
+
+func (x *CatalogEntry) GetIdentity() *CatalogIdentity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
 }
 
 func (x *CatalogEntry) GetChange() isCatalogEntry_Change {
@@ -609,6 +618,139 @@ func (*CatalogEntry_Quarantine) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_DurableOffsets) isCatalogEntry_Change() {}
 
+// CatalogIdentity identifies a request across all attempts to propose it.
+type CatalogIdentity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A random number.
+	Id uint64 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	// How many requests with an identity the proposer had seen applied before its first attempt.
+	After uint64 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	// Is set from the second attempt on.
+	Repeated      bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogIdentity) Reset() {
+	*x = CatalogIdentity{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogIdentity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogIdentity) ProtoMessage() {}
+
+func (x *CatalogIdentity) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogIdentity.ProtoReflect.Descriptor instead.
+func (*CatalogIdentity) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *CatalogIdentity) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *CatalogIdentity) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *CatalogIdentity) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
+	}
+	return false
+}
+
+// CatalogOutcome is the result of a request that has an identity.
+type CatalogOutcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Refusal       uint32                 `protobuf:"varint,3,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Move          uint64                 `protobuf:"varint,4,opt,name=move,proto3" json:"move,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogOutcome) Reset() {
+	*x = CatalogOutcome{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogOutcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogOutcome) ProtoMessage() {}
+
+func (x *CatalogOutcome) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogOutcome.ProtoReflect.Descriptor instead.
+func (*CatalogOutcome) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CatalogOutcome) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *CatalogOutcome) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *CatalogOutcome) GetRefusal() uint32 {
+	if x != nil {
+		return x.Refusal
+	}
+	return 0
+}
+
+func (x *CatalogOutcome) GetMove() uint64 {
+	if x != nil {
+		return x.Move
+	}
+	return 0
+}
+
 // CatalogBootstrap creates the cluster. The first member becomes the primary of every shard.
 type CatalogBootstrap struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -628,7 +770,7 @@ type CatalogBootstrap struct {
 
 func (x *CatalogBootstrap) Reset() {
 	*x = CatalogBootstrap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[1]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -640,7 +782,7 @@ func (x *CatalogBootstrap) String() string {
 func (*CatalogBootstrap) ProtoMessage() {}
 
 func (x *CatalogBootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[1]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -653,7 +795,7 @@ func (x *CatalogBootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBootstrap.ProtoReflect.Descriptor instead.
 func (*CatalogBootstrap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{1}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CatalogBootstrap) GetClusterId() []byte {
@@ -718,7 +860,7 @@ type CatalogKeyPatterns struct {
 
 func (x *CatalogKeyPatterns) Reset() {
 	*x = CatalogKeyPatterns{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[2]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +872,7 @@ func (x *CatalogKeyPatterns) String() string {
 func (*CatalogKeyPatterns) ProtoMessage() {}
 
 func (x *CatalogKeyPatterns) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[2]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +885,7 @@ func (x *CatalogKeyPatterns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeyPatterns.ProtoReflect.Descriptor instead.
 func (*CatalogKeyPatterns) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{2}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CatalogKeyPatterns) GetNext() []byte {
@@ -770,7 +912,7 @@ type CatalogLead struct {
 
 func (x *CatalogLead) Reset() {
 	*x = CatalogLead{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[3]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +924,7 @@ func (x *CatalogLead) String() string {
 func (*CatalogLead) ProtoMessage() {}
 
 func (x *CatalogLead) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[3]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +937,7 @@ func (x *CatalogLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLead.ProtoReflect.Descriptor instead.
 func (*CatalogLead) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{3}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CatalogLead) GetTerm() uint64 {
@@ -841,7 +983,7 @@ type CatalogJoin struct {
 
 func (x *CatalogJoin) Reset() {
 	*x = CatalogJoin{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +995,7 @@ func (x *CatalogJoin) String() string {
 func (*CatalogJoin) ProtoMessage() {}
 
 func (x *CatalogJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +1008,7 @@ func (x *CatalogJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogJoin.ProtoReflect.Descriptor instead.
 func (*CatalogJoin) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{4}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CatalogJoin) GetMember() *CatalogMember {
@@ -978,7 +1120,7 @@ type CatalogRecoveryPoint struct {
 
 func (x *CatalogRecoveryPoint) Reset() {
 	*x = CatalogRecoveryPoint{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1132,7 @@ func (x *CatalogRecoveryPoint) String() string {
 func (*CatalogRecoveryPoint) ProtoMessage() {}
 
 func (x *CatalogRecoveryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1145,7 @@ func (x *CatalogRecoveryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRecoveryPoint.ProtoReflect.Descriptor instead.
 func (*CatalogRecoveryPoint) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{5}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CatalogRecoveryPoint) GetNumber() uint64 {
@@ -1045,7 +1187,7 @@ type CatalogPosition struct {
 
 func (x *CatalogPosition) Reset() {
 	*x = CatalogPosition{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1199,7 @@ func (x *CatalogPosition) String() string {
 func (*CatalogPosition) ProtoMessage() {}
 
 func (x *CatalogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1212,7 @@ func (x *CatalogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPosition.ProtoReflect.Descriptor instead.
 func (*CatalogPosition) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{6}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CatalogPosition) GetIncarnationId() uint32 {
@@ -1099,7 +1241,7 @@ type CatalogDurableOffsets struct {
 
 func (x *CatalogDurableOffsets) Reset() {
 	*x = CatalogDurableOffsets{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1253,7 @@ func (x *CatalogDurableOffsets) String() string {
 func (*CatalogDurableOffsets) ProtoMessage() {}
 
 func (x *CatalogDurableOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1266,7 @@ func (x *CatalogDurableOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogDurableOffsets.ProtoReflect.Descriptor instead.
 func (*CatalogDurableOffsets) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CatalogDurableOffsets) GetOffsets() []*CatalogPosition {
@@ -1145,7 +1287,7 @@ type CatalogRollback struct {
 
 func (x *CatalogRollback) Reset() {
 	*x = CatalogRollback{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1299,7 @@ func (x *CatalogRollback) String() string {
 func (*CatalogRollback) ProtoMessage() {}
 
 func (x *CatalogRollback) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1312,7 @@ func (x *CatalogRollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRollback.ProtoReflect.Descriptor instead.
 func (*CatalogRollback) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CatalogRollback) GetRecoveryPoint() uint64 {
@@ -1194,7 +1336,7 @@ type CatalogStoredShard struct {
 
 func (x *CatalogStoredShard) Reset() {
 	*x = CatalogStoredShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1348,7 @@ func (x *CatalogStoredShard) String() string {
 func (*CatalogStoredShard) ProtoMessage() {}
 
 func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1361,7 @@ func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStoredShard.ProtoReflect.Descriptor instead.
 func (*CatalogStoredShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CatalogStoredShard) GetShard() uint32 {
@@ -1259,7 +1401,7 @@ type CatalogDown struct {
 
 func (x *CatalogDown) Reset() {
 	*x = CatalogDown{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1413,7 @@ func (x *CatalogDown) String() string {
 func (*CatalogDown) ProtoMessage() {}
 
 func (x *CatalogDown) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1426,7 @@ func (x *CatalogDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogDown.ProtoReflect.Descriptor instead.
 func (*CatalogDown) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CatalogDown) GetId() []byte {
@@ -1344,7 +1486,7 @@ type CatalogUp struct {
 
 func (x *CatalogUp) Reset() {
 	*x = CatalogUp{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1356,7 +1498,7 @@ func (x *CatalogUp) String() string {
 func (*CatalogUp) ProtoMessage() {}
 
 func (x *CatalogUp) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1369,7 +1511,7 @@ func (x *CatalogUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogUp.ProtoReflect.Descriptor instead.
 func (*CatalogUp) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CatalogUp) GetId() []byte {
@@ -1422,7 +1564,7 @@ type CatalogLeaving struct {
 
 func (x *CatalogLeaving) Reset() {
 	*x = CatalogLeaving{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +1576,7 @@ func (x *CatalogLeaving) String() string {
 func (*CatalogLeaving) ProtoMessage() {}
 
 func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +1589,7 @@ func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeaving.ProtoReflect.Descriptor instead.
 func (*CatalogLeaving) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CatalogLeaving) GetId() []byte {
@@ -1489,7 +1631,7 @@ type CatalogStay struct {
 
 func (x *CatalogStay) Reset() {
 	*x = CatalogStay{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1643,7 @@ func (x *CatalogStay) String() string {
 func (*CatalogStay) ProtoMessage() {}
 
 func (x *CatalogStay) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1656,7 @@ func (x *CatalogStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStay.ProtoReflect.Descriptor instead.
 func (*CatalogStay) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CatalogStay) GetId() []byte {
@@ -1541,7 +1683,7 @@ type CatalogLeft struct {
 
 func (x *CatalogLeft) Reset() {
 	*x = CatalogLeft{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1695,7 @@ func (x *CatalogLeft) String() string {
 func (*CatalogLeft) ProtoMessage() {}
 
 func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1708,7 @@ func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeft.ProtoReflect.Descriptor instead.
 func (*CatalogLeft) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CatalogLeft) GetId() []byte {
@@ -1589,7 +1731,7 @@ type CatalogRemove struct {
 
 func (x *CatalogRemove) Reset() {
 	*x = CatalogRemove{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1743,7 @@ func (x *CatalogRemove) String() string {
 func (*CatalogRemove) ProtoMessage() {}
 
 func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +1756,7 @@ func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRemove.ProtoReflect.Descriptor instead.
 func (*CatalogRemove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CatalogRemove) GetId() []byte {
@@ -1665,7 +1807,7 @@ type CatalogMoveBegin struct {
 
 func (x *CatalogMoveBegin) Reset() {
 	*x = CatalogMoveBegin{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1819,7 @@ func (x *CatalogMoveBegin) String() string {
 func (*CatalogMoveBegin) ProtoMessage() {}
 
 func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1832,7 @@ func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveBegin.ProtoReflect.Descriptor instead.
 func (*CatalogMoveBegin) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CatalogMoveBegin) GetShard() uint32 {
@@ -1746,7 +1888,7 @@ type CatalogMoveCommit struct {
 
 func (x *CatalogMoveCommit) Reset() {
 	*x = CatalogMoveCommit{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1758,7 +1900,7 @@ func (x *CatalogMoveCommit) String() string {
 func (*CatalogMoveCommit) ProtoMessage() {}
 
 func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1771,7 +1913,7 @@ func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveCommit.ProtoReflect.Descriptor instead.
 func (*CatalogMoveCommit) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CatalogMoveCommit) GetShard() uint32 {
@@ -1799,7 +1941,7 @@ type CatalogMoveAbort struct {
 
 func (x *CatalogMoveAbort) Reset() {
 	*x = CatalogMoveAbort{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +1953,7 @@ func (x *CatalogMoveAbort) String() string {
 func (*CatalogMoveAbort) ProtoMessage() {}
 
 func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +1966,7 @@ func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveAbort.ProtoReflect.Descriptor instead.
 func (*CatalogMoveAbort) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CatalogMoveAbort) GetShard() uint32 {
@@ -1853,7 +1995,7 @@ type CatalogSettings struct {
 
 func (x *CatalogSettings) Reset() {
 	*x = CatalogSettings{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +2007,7 @@ func (x *CatalogSettings) String() string {
 func (*CatalogSettings) ProtoMessage() {}
 
 func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +2020,7 @@ func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettings.ProtoReflect.Descriptor instead.
 func (*CatalogSettings) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CatalogSettings) GetSettings() []*CatalogSetting {
@@ -1907,7 +2049,7 @@ type CatalogSettingsSwap struct {
 
 func (x *CatalogSettingsSwap) Reset() {
 	*x = CatalogSettingsSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +2061,7 @@ func (x *CatalogSettingsSwap) String() string {
 func (*CatalogSettingsSwap) ProtoMessage() {}
 
 func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +2074,7 @@ func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettingsSwap.ProtoReflect.Descriptor instead.
 func (*CatalogSettingsSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CatalogSettingsSwap) GetClaims() []*CatalogSetting {
@@ -1959,7 +2101,7 @@ type CatalogSetting struct {
 
 func (x *CatalogSetting) Reset() {
 	*x = CatalogSetting{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2113,7 @@ func (x *CatalogSetting) String() string {
 func (*CatalogSetting) ProtoMessage() {}
 
 func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2126,7 @@ func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSetting.ProtoReflect.Descriptor instead.
 func (*CatalogSetting) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CatalogSetting) GetName() []byte {
@@ -2010,7 +2152,7 @@ type CatalogScriptLoad struct {
 
 func (x *CatalogScriptLoad) Reset() {
 	*x = CatalogScriptLoad{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2164,7 @@ func (x *CatalogScriptLoad) String() string {
 func (*CatalogScriptLoad) ProtoMessage() {}
 
 func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2177,7 @@ func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptLoad.ProtoReflect.Descriptor instead.
 func (*CatalogScriptLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CatalogScriptLoad) GetBody() []byte {
@@ -2053,7 +2195,7 @@ type CatalogScriptFlush struct {
 
 func (x *CatalogScriptFlush) Reset() {
 	*x = CatalogScriptFlush{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2207,7 @@ func (x *CatalogScriptFlush) String() string {
 func (*CatalogScriptFlush) ProtoMessage() {}
 
 func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,15 +2220,13 @@ func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptFlush.ProtoReflect.Descriptor instead.
 func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 // CatalogFunctionSwap replaces all function libraries if they are still at the given version.
 type CatalogFunctionSwap struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// A random number that identifies duplicates of this entry.
-	Id uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	// All libraries, sorted by name. A library without code keeps its current code.
 	Libraries     []*CatalogLibrary `protobuf:"bytes,3,rep,name=libraries,proto3" json:"libraries,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2095,7 +2235,7 @@ type CatalogFunctionSwap struct {
 
 func (x *CatalogFunctionSwap) Reset() {
 	*x = CatalogFunctionSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2247,7 @@ func (x *CatalogFunctionSwap) String() string {
 func (*CatalogFunctionSwap) ProtoMessage() {}
 
 func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,19 +2260,12 @@ func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
 func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CatalogFunctionSwap) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
-	}
-	return 0
-}
-
-func (x *CatalogFunctionSwap) GetId() uint64 {
-	if x != nil {
-		return x.Id
 	}
 	return 0
 }
@@ -2148,9 +2281,7 @@ func (x *CatalogFunctionSwap) GetLibraries() []*CatalogLibrary {
 type CatalogFunctions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of swaps that have been applied.
-	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// The IDs of the most recent swaps.
-	Swaps         []uint64          `protobuf:"varint,2,rep,packed,name=swaps,proto3" json:"swaps,omitempty"`
+	Version       uint64            `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Libraries     []*CatalogLibrary `protobuf:"bytes,3,rep,name=libraries,proto3" json:"libraries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2158,7 +2289,7 @@ type CatalogFunctions struct {
 
 func (x *CatalogFunctions) Reset() {
 	*x = CatalogFunctions{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2301,7 @@ func (x *CatalogFunctions) String() string {
 func (*CatalogFunctions) ProtoMessage() {}
 
 func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2314,7 @@ func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
 func (*CatalogFunctions) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CatalogFunctions) GetVersion() uint64 {
@@ -2191,13 +2322,6 @@ func (x *CatalogFunctions) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
-}
-
-func (x *CatalogFunctions) GetSwaps() []uint64 {
-	if x != nil {
-		return x.Swaps
-	}
-	return nil
 }
 
 func (x *CatalogFunctions) GetLibraries() []*CatalogLibrary {
@@ -2219,7 +2343,7 @@ type CatalogLibrary struct {
 
 func (x *CatalogLibrary) Reset() {
 	*x = CatalogLibrary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2355,7 @@ func (x *CatalogLibrary) String() string {
 func (*CatalogLibrary) ProtoMessage() {}
 
 func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2368,7 @@ func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
 func (*CatalogLibrary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CatalogLibrary) GetName() []byte {
@@ -2280,7 +2404,7 @@ type CatalogFunction struct {
 
 func (x *CatalogFunction) Reset() {
 	*x = CatalogFunction{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2292,7 +2416,7 @@ func (x *CatalogFunction) String() string {
 func (*CatalogFunction) ProtoMessage() {}
 
 func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2305,7 +2429,7 @@ func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
 func (*CatalogFunction) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogFunction) GetName() []byte {
@@ -2346,7 +2470,7 @@ type CatalogPlacementMode struct {
 
 func (x *CatalogPlacementMode) Reset() {
 	*x = CatalogPlacementMode{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2482,7 @@ func (x *CatalogPlacementMode) String() string {
 func (*CatalogPlacementMode) ProtoMessage() {}
 
 func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2495,7 @@ func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacementMode.ProtoReflect.Descriptor instead.
 func (*CatalogPlacementMode) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogPlacementMode) GetMode() uint32 {
@@ -2398,7 +2522,7 @@ type CatalogQuarantine struct {
 
 func (x *CatalogQuarantine) Reset() {
 	*x = CatalogQuarantine{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2534,7 @@ func (x *CatalogQuarantine) String() string {
 func (*CatalogQuarantine) ProtoMessage() {}
 
 func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2547,7 @@ func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogQuarantine.ProtoReflect.Descriptor instead.
 func (*CatalogQuarantine) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogQuarantine) GetMember() uint32 {
@@ -2471,7 +2595,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2607,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2620,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -2517,7 +2641,7 @@ type CatalogIncarnation struct {
 
 func (x *CatalogIncarnation) Reset() {
 	*x = CatalogIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2653,7 @@ func (x *CatalogIncarnation) String() string {
 func (*CatalogIncarnation) ProtoMessage() {}
 
 func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2666,7 @@ func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogIncarnation) GetId() []byte {
@@ -2569,7 +2693,7 @@ type CatalogPlaceReplicas struct {
 
 func (x *CatalogPlaceReplicas) Reset() {
 	*x = CatalogPlaceReplicas{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2705,7 @@ func (x *CatalogPlaceReplicas) String() string {
 func (*CatalogPlaceReplicas) ProtoMessage() {}
 
 func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2718,7 @@ func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlaceReplicas.ProtoReflect.Descriptor instead.
 func (*CatalogPlaceReplicas) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogPlaceReplicas) GetPlacements() []*CatalogPlacement {
@@ -2617,7 +2741,7 @@ type CatalogPlacement struct {
 
 func (x *CatalogPlacement) Reset() {
 	*x = CatalogPlacement{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2753,7 @@ func (x *CatalogPlacement) String() string {
 func (*CatalogPlacement) ProtoMessage() {}
 
 func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2766,7 @@ func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacement.ProtoReflect.Descriptor instead.
 func (*CatalogPlacement) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogPlacement) GetShard() uint32 {
@@ -2682,7 +2806,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +2818,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +2831,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -2759,7 +2883,7 @@ type CatalogReplicaDrop struct {
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2895,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2908,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -2867,7 +2991,7 @@ type CatalogFailover struct {
 
 func (x *CatalogFailover) Reset() {
 	*x = CatalogFailover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +3003,7 @@ func (x *CatalogFailover) String() string {
 func (*CatalogFailover) ProtoMessage() {}
 
 func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +3016,7 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
 func (*CatalogFailover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
@@ -2998,7 +3122,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3134,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3147,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -3057,7 +3181,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3193,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3206,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -3126,7 +3250,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3262,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3275,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -3187,7 +3311,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3199,7 +3323,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3212,7 +3336,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -3268,7 +3392,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3404,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3417,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -3322,7 +3446,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3458,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3471,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -3425,7 +3549,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3437,7 +3561,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3450,7 +3574,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3705,7 +3829,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3717,7 +3841,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3730,7 +3854,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3779,7 +3903,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3791,7 +3915,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3804,7 +3928,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3866,7 +3990,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3878,7 +4002,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3891,7 +4015,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -4064,21 +4188,24 @@ func (x *CatalogShard) GetMoveReplicas() []uint32 {
 
 // CatalogSnapshot is the complete state of the catalog. Repeated fields have a deterministic order.
 type CatalogSnapshot struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Applied       uint64                 `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Term          uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
-	ClusterId     []byte                 `protobuf:"bytes,4,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Cluster       []byte                 `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Members       []*CatalogMember       `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
-	Shards        []*CatalogShard        `protobuf:"bytes,7,rep,name=shards,proto3" json:"shards,omitempty"`
-	Settings      []*CatalogSetting      `protobuf:"bytes,8,rep,name=settings,proto3" json:"settings,omitempty"`
-	Scripts       [][]byte               `protobuf:"bytes,9,rep,name=scripts,proto3" json:"scripts,omitempty"`
-	Functions     *CatalogFunctions      `protobuf:"bytes,55,opt,name=functions,proto3" json:"functions,omitempty"`
-	SettingsEpoch uint64                 `protobuf:"varint,10,opt,name=settings_epoch,json=settingsEpoch,proto3" json:"settings_epoch,omitempty"`
-	ScriptsEpoch  uint64                 `protobuf:"varint,11,opt,name=scripts_epoch,json=scriptsEpoch,proto3" json:"scripts_epoch,omitempty"`
-	Paused        bool                   `protobuf:"varint,12,opt,name=paused,proto3" json:"paused,omitempty"`
-	FlushEpoch    uint64                 `protobuf:"varint,13,opt,name=flush_epoch,json=flushEpoch,proto3" json:"flush_epoch,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Applied   uint64                 `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"`
+	Epoch     uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Term      uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	ClusterId []byte                 `protobuf:"bytes,4,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	Cluster   []byte                 `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Members   []*CatalogMember       `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
+	Shards    []*CatalogShard        `protobuf:"bytes,7,rep,name=shards,proto3" json:"shards,omitempty"`
+	Settings  []*CatalogSetting      `protobuf:"bytes,8,rep,name=settings,proto3" json:"settings,omitempty"`
+	Scripts   [][]byte               `protobuf:"bytes,9,rep,name=scripts,proto3" json:"scripts,omitempty"`
+	Functions *CatalogFunctions      `protobuf:"bytes,55,opt,name=functions,proto3" json:"functions,omitempty"`
+	// The outcomes of the latest requests that have an identity, oldest first, and the number of earlier ones.
+	Outcomes          []*CatalogOutcome `protobuf:"bytes,56,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	ForgottenOutcomes uint64            `protobuf:"varint,57,opt,name=forgotten_outcomes,json=forgottenOutcomes,proto3" json:"forgotten_outcomes,omitempty"`
+	SettingsEpoch     uint64            `protobuf:"varint,10,opt,name=settings_epoch,json=settingsEpoch,proto3" json:"settings_epoch,omitempty"`
+	ScriptsEpoch      uint64            `protobuf:"varint,11,opt,name=scripts_epoch,json=scriptsEpoch,proto3" json:"scripts_epoch,omitempty"`
+	Paused            bool              `protobuf:"varint,12,opt,name=paused,proto3" json:"paused,omitempty"`
+	FlushEpoch        uint64            `protobuf:"varint,13,opt,name=flush_epoch,json=flushEpoch,proto3" json:"flush_epoch,omitempty"`
 	// The ID with which the cluster was bootstrapped, and the number of recoveries since then, each of which assigns a
 	// new ID. Both are empty if the cluster has never been recovered.
 	Origin     []byte `protobuf:"bytes,14,opt,name=origin,proto3" json:"origin,omitempty"`
@@ -4114,7 +4241,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4126,7 +4253,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4266,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -4210,6 +4337,20 @@ func (x *CatalogSnapshot) GetFunctions() *CatalogFunctions {
 		return x.Functions
 	}
 	return nil
+}
+
+func (x *CatalogSnapshot) GetOutcomes() []*CatalogOutcome {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
+}
+
+func (x *CatalogSnapshot) GetForgottenOutcomes() uint64 {
+	if x != nil {
+		return x.ForgottenOutcomes
+	}
+	return 0
 }
 
 func (x *CatalogSnapshot) GetSettingsEpoch() uint64 {
@@ -4367,7 +4508,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4379,7 +4520,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4392,7 +4533,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -4447,7 +4588,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4459,7 +4600,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4472,7 +4613,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4501,7 +4642,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4654,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4667,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4600,7 +4741,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4612,7 +4753,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4625,7 +4766,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4660,9 +4801,10 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa6\x10\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xde\x10\n" +
 	"\fCatalogEntry\x12\x18\n" +
-	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
+	"\arequest\x18\x01 \x01(\x04R\arequest\x126\n" +
+	"\bidentity\x18= \x01(\v2\x1a.troupe.v1.CatalogIdentityR\bidentity\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
 	"\x04lead\x18\x03 \x01(\v2\x16.troupe.v1.CatalogLeadH\x00R\x04lead\x12,\n" +
 	"\x04join\x18\x04 \x01(\v2\x16.troupe.v1.CatalogJoinH\x00R\x04join\x12,\n" +
@@ -4706,7 +4848,16 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"quarantine\x18\x1d \x01(\v2\x1c.troupe.v1.CatalogQuarantineH\x00R\n" +
 	"quarantine\x12K\n" +
 	"\x0fdurable_offsets\x18* \x01(\v2 .troupe.v1.CatalogDurableOffsetsH\x00R\x0edurableOffsetsB\b\n" +
-	"\x06change\"\x88\x02\n" +
+	"\x06change\"S\n" +
+	"\x0fCatalogIdentity\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x1a\n" +
+	"\brepeated\x18\x03 \x01(\bR\brepeated\"d\n" +
+	"\x0eCatalogOutcome\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
+	"\arefusal\x18\x03 \x01(\rR\arefusal\x12\x12\n" +
+	"\x04move\x18\x04 \x01(\x04R\x04move\"\x88\x02\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x18\n" +
@@ -4804,14 +4955,12 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"'\n" +
 	"\x11CatalogScriptLoad\x12\x12\n" +
 	"\x04body\x18\x01 \x01(\fR\x04body\"\x14\n" +
-	"\x12CatalogScriptFlush\"x\n" +
+	"\x12CatalogScriptFlush\"h\n" +
 	"\x13CatalogFunctionSwap\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\x127\n" +
-	"\tlibraries\x18\x03 \x03(\v2\x19.troupe.v1.CatalogLibraryR\tlibraries\"{\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x127\n" +
+	"\tlibraries\x18\x03 \x03(\v2\x19.troupe.v1.CatalogLibraryR\tlibraries\"e\n" +
 	"\x10CatalogFunctions\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
-	"\x05swaps\x18\x02 \x03(\x04R\x05swaps\x127\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x127\n" +
 	"\tlibraries\x18\x03 \x03(\v2\x19.troupe.v1.CatalogLibraryR\tlibraries\"r\n" +
 	"\x0eCatalogLibrary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x12\n" +
@@ -4986,7 +5135,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05stale\x18\x18 \x03(\rR\x05stale\x12\x1a\n" +
 	"\bunlinked\x18\x19 \x03(\rR\bunlinked\x12\x16\n" +
 	"\x06wanted\x18\x1a \x03(\rR\x06wanted\x12#\n" +
-	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\"\x8e\n" +
+	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\"\xf4\n" +
 	"\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
@@ -4999,7 +5148,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06shards\x18\a \x03(\v2\x17.troupe.v1.CatalogShardR\x06shards\x125\n" +
 	"\bsettings\x18\b \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\x12\x18\n" +
 	"\ascripts\x18\t \x03(\fR\ascripts\x129\n" +
-	"\tfunctions\x187 \x01(\v2\x1b.troupe.v1.CatalogFunctionsR\tfunctions\x12%\n" +
+	"\tfunctions\x187 \x01(\v2\x1b.troupe.v1.CatalogFunctionsR\tfunctions\x125\n" +
+	"\boutcomes\x188 \x03(\v2\x19.troupe.v1.CatalogOutcomeR\boutcomes\x12-\n" +
+	"\x12forgotten_outcomes\x189 \x01(\x04R\x11forgottenOutcomes\x12%\n" +
 	"\x0esettings_epoch\x18\n" +
 	" \x01(\x04R\rsettingsEpoch\x12#\n" +
 	"\rscripts_epoch\x18\v \x01(\x04R\fscriptsEpoch\x12\x16\n" +
@@ -5065,145 +5216,149 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
-	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
-	(*CatalogKeyPatterns)(nil),         // 2: troupe.v1.CatalogKeyPatterns
-	(*CatalogLead)(nil),                // 3: troupe.v1.CatalogLead
-	(*CatalogJoin)(nil),                // 4: troupe.v1.CatalogJoin
-	(*CatalogRecoveryPoint)(nil),       // 5: troupe.v1.CatalogRecoveryPoint
-	(*CatalogPosition)(nil),            // 6: troupe.v1.CatalogPosition
-	(*CatalogDurableOffsets)(nil),      // 7: troupe.v1.CatalogDurableOffsets
-	(*CatalogRollback)(nil),            // 8: troupe.v1.CatalogRollback
-	(*CatalogStoredShard)(nil),         // 9: troupe.v1.CatalogStoredShard
-	(*CatalogDown)(nil),                // 10: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),                  // 11: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),             // 12: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),                // 13: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),                // 14: troupe.v1.CatalogLeft
-	(*CatalogRemove)(nil),              // 15: troupe.v1.CatalogRemove
-	(*CatalogMoveBegin)(nil),           // 16: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),          // 17: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),           // 18: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),            // 19: troupe.v1.CatalogSettings
-	(*CatalogSettingsSwap)(nil),        // 20: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),             // 21: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),          // 22: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),         // 23: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil),        // 24: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),           // 25: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),             // 26: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),            // 27: troupe.v1.CatalogFunction
-	(*CatalogPlacementMode)(nil),       // 28: troupe.v1.CatalogPlacementMode
-	(*CatalogQuarantine)(nil),          // 29: troupe.v1.CatalogQuarantine
-	(*CatalogBalance)(nil),             // 30: troupe.v1.CatalogBalance
-	(*CatalogIncarnation)(nil),         // 31: troupe.v1.CatalogIncarnation
-	(*CatalogPlaceReplicas)(nil),       // 32: troupe.v1.CatalogPlaceReplicas
-	(*CatalogPlacement)(nil),           // 33: troupe.v1.CatalogPlacement
-	(*CatalogReplicaAdd)(nil),          // 34: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 35: troupe.v1.CatalogReplicaDrop
-	(*CatalogFailover)(nil),            // 36: troupe.v1.CatalogFailover
-	(*CatalogRaiseVersion)(nil),        // 37: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 38: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 39: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 40: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 41: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 42: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 43: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 44: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 45: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 46: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 47: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 48: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 49: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 50: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 51: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogIdentity)(nil),            // 1: troupe.v1.CatalogIdentity
+	(*CatalogOutcome)(nil),             // 2: troupe.v1.CatalogOutcome
+	(*CatalogBootstrap)(nil),           // 3: troupe.v1.CatalogBootstrap
+	(*CatalogKeyPatterns)(nil),         // 4: troupe.v1.CatalogKeyPatterns
+	(*CatalogLead)(nil),                // 5: troupe.v1.CatalogLead
+	(*CatalogJoin)(nil),                // 6: troupe.v1.CatalogJoin
+	(*CatalogRecoveryPoint)(nil),       // 7: troupe.v1.CatalogRecoveryPoint
+	(*CatalogPosition)(nil),            // 8: troupe.v1.CatalogPosition
+	(*CatalogDurableOffsets)(nil),      // 9: troupe.v1.CatalogDurableOffsets
+	(*CatalogRollback)(nil),            // 10: troupe.v1.CatalogRollback
+	(*CatalogStoredShard)(nil),         // 11: troupe.v1.CatalogStoredShard
+	(*CatalogDown)(nil),                // 12: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),                  // 13: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),             // 14: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),                // 15: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),                // 16: troupe.v1.CatalogLeft
+	(*CatalogRemove)(nil),              // 17: troupe.v1.CatalogRemove
+	(*CatalogMoveBegin)(nil),           // 18: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),          // 19: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),           // 20: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),            // 21: troupe.v1.CatalogSettings
+	(*CatalogSettingsSwap)(nil),        // 22: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),             // 23: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),          // 24: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),         // 25: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil),        // 26: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),           // 27: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),             // 28: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),            // 29: troupe.v1.CatalogFunction
+	(*CatalogPlacementMode)(nil),       // 30: troupe.v1.CatalogPlacementMode
+	(*CatalogQuarantine)(nil),          // 31: troupe.v1.CatalogQuarantine
+	(*CatalogBalance)(nil),             // 32: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 33: troupe.v1.CatalogIncarnation
+	(*CatalogPlaceReplicas)(nil),       // 34: troupe.v1.CatalogPlaceReplicas
+	(*CatalogPlacement)(nil),           // 35: troupe.v1.CatalogPlacement
+	(*CatalogReplicaAdd)(nil),          // 36: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 37: troupe.v1.CatalogReplicaDrop
+	(*CatalogFailover)(nil),            // 38: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 39: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 40: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 41: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 42: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 43: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 44: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 45: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 46: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 47: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 48: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 49: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 50: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 51: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 52: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 53: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
-	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
-	3,  // 1: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
-	4,  // 2: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
-	10, // 3: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
-	11, // 4: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
-	12, // 5: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
-	13, // 6: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
-	14, // 7: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
-	15, // 8: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
-	16, // 9: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
-	17, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
-	18, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
-	19, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
-	22, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
-	23, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	24, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	30, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	34, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	35, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	32, // 19: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
-	36, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
-	37, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	38, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	40, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
-	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	8,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
-	20, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	49, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
-	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	39, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
-	28, // 30: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
-	29, // 31: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
-	7,  // 32: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
-	43, // 33: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	21, // 34: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	43, // 35: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	41, // 36: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	9,  // 37: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 38: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	9,  // 39: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 40: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	6,  // 41: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
-	41, // 42: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	41, // 43: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	42, // 44: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	21, // 45: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	21, // 46: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	21, // 47: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	26, // 48: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	26, // 49: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	27, // 50: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	33, // 51: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
-	31, // 52: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	31, // 53: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 54: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	31, // 55: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	31, // 56: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	31, // 57: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
-	31, // 58: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
-	41, // 59: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	31, // 60: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	31, // 61: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	31, // 62: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	31, // 63: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	31, // 64: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 65: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	44, // 66: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	45, // 67: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	43, // 68: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	46, // 69: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	21, // 70: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 71: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	51, // 72: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	50, // 73: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	5,  // 74: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	46, // 75: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	48, // 76: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	29, // 77: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
-	78, // [78:78] is the sub-list for method output_type
-	78, // [78:78] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	1,  // 0: troupe.v1.CatalogEntry.identity:type_name -> troupe.v1.CatalogIdentity
+	3,  // 1: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
+	5,  // 2: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
+	6,  // 3: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
+	12, // 4: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
+	13, // 5: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
+	14, // 6: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
+	15, // 7: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
+	16, // 8: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
+	17, // 9: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
+	18, // 10: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
+	19, // 11: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
+	20, // 12: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
+	21, // 13: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
+	24, // 14: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
+	25, // 15: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
+	26, // 16: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	32, // 17: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	36, // 18: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	37, // 19: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	34, // 20: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
+	38, // 21: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	39, // 22: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	40, // 23: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	42, // 24: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	7,  // 25: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	10, // 26: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
+	22, // 27: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	51, // 28: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	4,  // 29: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
+	41, // 30: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	30, // 31: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
+	31, // 32: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	9,  // 33: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	45, // 34: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	23, // 35: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	45, // 36: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	43, // 37: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	11, // 38: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	8,  // 39: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	11, // 40: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	8,  // 41: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	8,  // 42: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	43, // 43: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	43, // 44: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	44, // 45: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	23, // 46: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	23, // 47: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	23, // 48: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	28, // 49: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	28, // 50: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	29, // 51: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	35, // 52: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
+	33, // 53: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	33, // 54: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	11, // 55: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	33, // 56: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	33, // 57: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	33, // 58: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
+	33, // 59: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
+	43, // 60: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	33, // 61: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	33, // 62: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	33, // 63: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	33, // 64: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	33, // 65: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	11, // 66: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	46, // 67: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	47, // 68: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	45, // 69: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	48, // 70: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	23, // 71: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	27, // 72: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	2,  // 73: troupe.v1.CatalogSnapshot.outcomes:type_name -> troupe.v1.CatalogOutcome
+	53, // 74: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	52, // 75: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	7,  // 76: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	48, // 77: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	50, // 78: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	31, // 79: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	80, // [80:80] is the sub-list for method output_type
+	80, // [80:80] is the sub-list for method input_type
+	80, // [80:80] is the sub-list for extension type_name
+	80, // [80:80] is the sub-list for extension extendee
+	0,  // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -5252,7 +5407,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   52,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
