@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -207,5 +208,33 @@ func resetBehindStall(c *cluster) {
 		if firstErr == nil && secondErr == nil && !bytes.Equal(first.Text, second.Text) {
 			c.journal.fail(fmt.Errorf("INCR ended with %q, but took effect after the next read", writeErr))
 		}
+	}
+}
+
+// refuseBehindStall is like resetBehindStall, but a firewall also refuses new connections, so that the primary seems to
+// have exited.
+func refuseBehindStall(c *cluster) {
+	for range 4 { // The stall must happen to strike the connection's loop.
+		l, ok := c.balancedLayout()
+		if !ok {
+			return
+		}
+		primary := l.leader() // No other node dials the leader to fail it over.
+		key, entry := l.keyOn(primary), c.follower(l)
+		c.stall(primary, EventLoop, 2*time.Second)
+		time.AfterFunc(100*time.Millisecond, func() {
+			c.net.Reject(entry.host, primary.host)
+			c.net.ResetOneEnd(entry.host, primary.host, PeerPort)
+		})
+		_, writeErr := c.command(entry, "INCR", key)
+		first, firstErr := c.command(primary, "GET", key)
+		time.Sleep(2500 * time.Millisecond)
+		second, secondErr := c.command(primary, "GET", key)
+		toldUnknown := writeErr != nil && strings.HasPrefix(writeErr.Error(), "UNKNOWN")
+		if toldUnknown && firstErr == nil && secondErr == nil && !bytes.Equal(first, second) {
+			c.journal.fail(fmt.Errorf("INCR ended with %q, but took effect after the next read", writeErr))
+		}
+		c.repairLinks()
+		c.settle()
 	}
 }

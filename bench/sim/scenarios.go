@@ -527,6 +527,10 @@ var baseScenarios = []*Scenario{
 		Name: "late-writes", Nodes: []int{3}, ReplicationFactor: 2,
 		faults: []fault{resetBehindStall}, clients: 2, faultCount: 1,
 	},
+	{
+		Name: "late-writes-behind-firewall", Nodes: []int{3}, ReplicationFactor: 2,
+		faults: []fault{refuseBehindStall}, clients: 2, faultCount: 1,
+	},
 	{Name: "stalls", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{stallOne, onSlowLinks(stallOne)}},
 	{Name: "read-across-stall", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{readAcrossStall}, faultCount: 1},
 	{

@@ -59,15 +59,15 @@ func (f *Fence) finish(fenced bool) {
 	f.waiters, f.finished, f.fenced = nil, true, fenced
 }
 
-// run reports whether the connection was fenced in time. That is also the case if the other node's process has been
-// replaced, or has exited so that its port refuses connections.
+// run reports whether the connection was fenced in time. That is also the case if the other node's incarnation has
+// ended. A refused connection proves nothing, because a firewall can refuse it on behalf of a running process.
 func (f *Fence) run() bool {
 	n := f.net
 	ctx, cancel := context.WithTimeout(n.ctx, fenceTimeout)
 	defer cancel()
-	for refusals := n.refusedDials[f.to].Load(); ctx.Err() == nil; sleep(ctx, fenceRetryInterval) {
+	for ; ctx.Err() == nil; sleep(ctx, fenceRetryInterval) {
 		m := n.Shards.Topology.Load().Member(f.to)
-		if m == nil || m.Incarnation != f.incarnation || n.refusedDials[f.to].Load() != refusals {
+		if m == nil || m.Incarnation != f.incarnation {
 			return true
 		}
 		response, err := QueryAndWait(ctx, n, f.to, topicFence, binary.LittleEndian.AppendUint64(nil, f.conn))

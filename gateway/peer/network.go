@@ -10,7 +10,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
@@ -351,9 +350,6 @@ func sleep(ctx context.Context, d time.Duration) {
 func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) (done chan struct{}, err error) {
 	fence := &Fence{net: n, to: m.Number, incarnation: m.Incarnation, conn: rand.Uint64()}
 	c, err := dialAndHandshake(ctx, n, m, kindHello, fence.conn)
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		n.refusedDials[m.Number].Add(1)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,6 @@ const (
 type reachability struct {
 	suspected        [topology.MaxMembers + 1]atomic.Bool
 	unreachableSince [topology.MaxMembers + 1]atomic.Pointer[time.Time] // nil while the peer is reachable
-	refusedDials     [topology.MaxMembers + 1]atomic.Uint32
 }
 
 // Suspected reports whether a peer is suspected to be down.

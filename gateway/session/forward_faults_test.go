@@ -115,9 +115,9 @@ func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, nil
 	return commands, nilReplies
 }
 
-// When a node fails with commands in flight, writes get an UNKNOWN error and reads get CLUSTERDOWN. Commands for other
-// nodes still succeed, and all replies stay in order. Once the topology marks the node as down, its commands fail
-// immediately.
+// When a node fails with commands in flight, reads get CLUSTERDOWN, and writes get UNKNOWN once its incarnation has
+// ended. Commands for other nodes still succeed, and all replies stay in order. Once the topology marks the node as
+// down, its commands fail immediately.
 func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -133,6 +133,9 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 			))
 			awaitQueued(3)
 			go func() { defer close(stopped); tc.stop(1) }()
+			tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
+			tc.changeTopology(func(topo *topology.Topology) { topo.Members[1].Incarnation++ })
+			tc.applyTopology(0)
 			for _, want := range []string{
 				"-UNKNOWN Lost the connection to the primary for this key; the command may or may not have been " +
 					"executed", "+OK",
