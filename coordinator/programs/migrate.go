@@ -77,7 +77,7 @@ const (
 
 // migration is one execution of MIGRATE. The saga keeps the keys locked until the target has replied. Because the
 // program waits for the network, it must not run on an event loop or hold mailbox locks. If this node or a shard fails
-// between the target's reply and the commit, the keys exist on both servers.
+// between the target's reply and the commit, the keys exist on both servers, and the call is not retried.
 type migration struct {
 	t             *saga.Tx
 	copy, replace bool
@@ -102,9 +102,6 @@ func migrate(t *saga.Tx) {
 		return
 	}
 	m.run()
-	if m.conn != nil {
-		_ = m.conn.Close()
-	}
 	steps := make([]saga.Step, 0, len(m.moved))
 	for _, key := range m.moved {
 		steps = append(steps, saga.Step{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1})
@@ -161,6 +158,11 @@ func (m *migration) parse() reply.Error {
 
 // run sends all keys that exist. It stops if the connection fails.
 func (m *migration) run() {
+	defer func() { // An abort unwinds the program.
+		if m.conn != nil {
+			_ = m.conn.Close()
+		}
+	}()
 	for _, key := range m.keys {
 		payload, ttl, exists := dumpPayload(m.t, nil, key)
 		if !exists {
@@ -185,9 +187,7 @@ func (m *migration) run() {
 }
 
 func (m *migration) connect() bool {
-	m.t.Mode().RestartIfOnEventLoop()
-	m.t.KeepTime()
-	conn, err := m.t.Env().Dial(string(m.t.Args[1]), string(m.t.Args[2]), m.timeout)
+	conn, err := m.t.Dial(string(m.t.Args[1]), string(m.t.Args[2]), m.timeout)
 	if err != nil {
 		m.errReply = errMigrateConnect
 		return false

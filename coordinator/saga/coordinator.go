@@ -409,6 +409,9 @@ func (c *Coordinator) stop() {
 	case cause == commit.StepFailed:
 		c.fail(ErrRolledBack)
 	}
+	if c.run.irreversible {
+		c.fail(ErrInterrupted)
+	}
 	c.run.stop()
 }
 

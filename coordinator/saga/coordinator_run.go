@@ -25,6 +25,7 @@ type run struct {
 	finished      bool   // It has returned or has been stopped.
 	escalated     bool   // The run was stopped because it would take too long on this goroutine.
 	undo          bool   // All of its changes must be rolled back. See Proxy.Undo.
+	irreversible  bool   // It has sent data to another server. See Tx.Dial.
 	finalSteps    []Step // steps that the shards run when they prepare; see Tx.DoAtPrepare
 	finalHasReply bool   // The final step's reply completes out. See Tx.DoLast.
 

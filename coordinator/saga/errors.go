@@ -12,6 +12,9 @@ const (
 	// ErrUnsupported means that a node does not support a command that the call needs. The call had no effect.
 	ErrUnsupported reply.Error = "ERR A node must be upgraded to a newer version of Troupe before this command " +
 		"can run; the command had no effect"
+	// ErrInterrupted means that the call was rolled back after it had sent data to another server; see Tx.Dial.
+	ErrInterrupted reply.Error = "IOERR The command was interrupted and rolled back, but the target of MIGRATE may " +
+		"have stored the keys"
 	// ErrUnknown means that the call may or may not have been executed.
 	ErrUnknown reply.Error = "UNKNOWN A failure hid the outcome; the command may or may not have been executed"
 )

@@ -79,9 +79,10 @@ func (c *Coordinator) mayExceedLimit() bool {
 }
 
 // limitClass returns the limit class for the current round. It checks for an exemption only if an earlier attempt
-// exceeded the limit, because that is rare and the check allocates.
+// exceeded the limit or there can be no later one, because that is rare and the check allocates.
 func (c *Coordinator) limitClass() engine.LimitClass {
-	if c.run.loading || c.largeInput && c.mayExceedLimit() { // A fetch has its own limit; see maxKeysPerFetch.
+	mayBeExempt := c.largeInput || c.run.irreversible
+	if c.run.loading || mayBeExempt && c.mayExceedLimit() { // A fetch has its own limit; see maxKeysPerFetch.
 		return engine.Unlimited
 	}
 	if c.call.Batch != nil && c.call.Limits == engine.Normal {

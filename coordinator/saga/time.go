@@ -12,7 +12,7 @@ type callTime struct {
 	timing engine.Timing
 	// precise is set once the program has read the time in microseconds. Stamps have only milliseconds.
 	precise bool
-	final   bool // see Tx.KeepTime
+	final   bool // see Tx.Dial
 }
 
 // choose fixes the time. clock is the node's clock in Unix microseconds.
@@ -64,19 +64,4 @@ func (t *Tx) NowMicros() int64 {
 	t.chooseTime()
 	t.time.precise = true
 	return t.time.micros
-}
-
-// KeepTime prevents any further restart of this attempt for its time, even if the call then has no single time. A
-// program calls it before an effect that cannot be rolled back. It does not return if the run is going to be discarded.
-func (t *Tx) KeepTime() {
-	switch r, coordinated := t.exec.(*run); {
-	case !coordinated:
-	case r.rehearsal.active:
-		panic(cannotRehearse{})
-	case r.outdatedRounds > 0:
-		panic(abandoned{})
-	default:
-		r.rehearsal.remaining = 0
-	}
-	t.time.final = true
 }
