@@ -58,7 +58,7 @@ func (cs *Coordinators) Live() int {
 // single node needs ticks too: local responses are never lost, but only a tick retries an attempt that is backing off,
 // or probes whether the round of a wounded saga is still waiting.
 func (cs *Coordinators) Tick(now int64) {
-	cs.dispatcher.Tick(now, cs.env.Clock.Elapsed)
+	cs.dispatcher.Tick(now, cs.env.Clock.Elapsed, cs.CoordinatorFailed)
 	cs.TickSagas()
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/txn"
 )
@@ -17,6 +18,17 @@ func (cs *Coordinators) ShardCount() int { return cs.env.Shards.Len() }
 // LostBefore implements txn.Catalog.
 func (cs *Coordinators) LostBefore(shard int) uint64 {
 	return cs.env.Topology.Load().AssignmentOf(shard).LostBefore
+}
+
+// CoordinatorFailed implements txn.Catalog. It is always false on a node that is down or has left, because that
+// node's own sagas would count as failed, and they commit without confirming their local branches.
+func (cs *Coordinators) CoordinatorFailed(id uint64) bool {
+	incarnation, topo := saga.IncarnationOf(engine.SagaID(id)), cs.env.Topology.Load()
+	if self := topo.LocalMember(); self == nil || self.State == topology.Down {
+		return false
+	}
+	m := topo.ByIncarnation(incarnation)
+	return m != nil && m.State == topology.Down || topo.IncarnationEnded(incarnation)
 }
 
 // CanFailOver implements txn.Catalog.

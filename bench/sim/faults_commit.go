@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -99,4 +100,34 @@ func changeWhileInDoubt(c *cluster) {
 	afterCheckpoint(moveShards)(c)
 	gracefulRestart(c)
 	c.restart(home)
+}
+
+// maxLockAfterCrash is how long the unprepared branches of a crashed coordinator may keep their locks. It is less than
+// the time after which a node gives up on a coordinator that is merely silent.
+const maxLockAfterCrash = time.Second
+
+// crashLockHolder crashes a node while one of its transactions has locked a key on another node.
+func crashLockHolder(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	coordinator, owner := c.follower(l), l.leader()
+	reader := c.connect(coordinator)
+	defer reader.close()
+	c.net.SetDelay(owner.host, coordinator.host, 100*time.Millisecond)
+	go func() { _, _ = reader.do("MGET", l.keyOn(coordinator), l.keyOn(owner)) }() // The crash ends it.
+	time.Sleep(90 * time.Millisecond)
+	c.journal.event("crash %s", coordinator)
+	coordinator.crash()
+	c.repairLinks()
+	began := time.Now()
+	_, err := c.command(owner, "SET", l.keyOn(owner), "v")
+	took := time.Since(began)
+	c.journal.event("the key was locked for %v", took)
+	if err != nil || took > maxLockAfterCrash {
+		c.journal.fail(fmt.Errorf("a write ended with %v after %v, but must succeed within %v",
+			err, took, maxLockAfterCrash))
+	}
+	c.restart(coordinator)
 }

@@ -682,6 +682,11 @@ var baseScenarios = []*Scenario{
 	},
 	// A remote home is asked to decide a transaction that it has just aborted.
 	{
+		Name: "crashed-lock-holder", Nodes: []int{3}, ReplicationFactor: 2,
+		workloads: []history.Workload{history.ListAppend},
+		faults:    []fault{crashLockHolder}, clients: 2, faultCount: 1,
+	},
+	{
 		Name: "late-decisions", Nodes: []int{2}, Witnesses: 1, ReplicationFactor: 2,
 		faults: []fault{delayWitness}, clients: 24, faultCount: 1,
 	},

@@ -50,7 +50,7 @@ var everyday = []string{
 	"failures-while-linking", "failover-spreads", "parallel-repair", "spread-crashes",
 	// Transactions, pipelines, reads and expiry
 	"in-doubt", "lost-homes", "late-decisions", "late-writes", "pipelines", "strict-pipelines", "replica-reads",
-	"expiry-with-clock-skew", "replaced-functions", "repeated-changes",
+	"expiry-with-clock-skew", "replaced-functions", "repeated-changes", "crashed-lock-holder",
 	// Hot keys and blocked clients
 	"hot-calls-crashes", "hot-calls-resets", "hot-calls-moves", "hot-queues-partitions", "hot-queues-resets",
 	"late-calls", "late-pops", "waits-in-failover", "waits-on-hung-node", "waits-in-moves",

@@ -28,7 +28,8 @@
 //     that nothing ends.
 //   - D3. The node does not end branches while its home may be logging their changes with the decision. Once the home
 //     has logged them, the branches commit even if the coordinator has gone.
-//   - D4. The node releases the branches of a silent coordinator only after releaseTicks ticks and minSilence of time.
+//   - D4. The node releases the branches of a silent coordinator only after releaseTicks ticks and minSilence of time,
+//     or after minSilenceOfFailed if the catalog has recorded its failure.
 //   - D5. A probe does not repeat a response that the caller is still encoding. The coordinator could otherwise go on
 //     over another connection, and its next request would reuse the memory of that response.
 package dispatch

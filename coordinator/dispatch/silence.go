@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -24,6 +25,11 @@ const (
 // coordinator relies on its locks without confirming them; see package commit.
 const minSilence = time.Second
 
+// minSilenceOfFailed replaces both minSilence and releaseTicks once the catalog has recorded the coordinator's failure.
+// It must also exceed that time, because a node that has been failed over may still be running. A failover takes
+// longer, so the branches of a coordinator that has crashed end at the next tick.
+const minSilenceOfFailed = 2 * catalog.MinRestartTime * time.Millisecond
+
 // heardFrom records that the coordinator of a request is alive. It returns the request's attempt, or nil.
 func (t *Table) heardFrom(req *engine.SagaRequest) *attempt {
 	a := t.find(req.Saga, req.Attempt)
@@ -34,8 +40,9 @@ func (t *Table) heardFrom(req *engine.SagaRequest) *attempt {
 }
 
 // Tick returns an Action for each attempt whose coordinator has been silent for too long, oldest saga first. It must be
-// called about every 100 ms. now is a reading of a monotonic clock, taken after the previous event.
-func (t *Table) Tick(now time.Duration) (actions []Action) {
+// called about every 100 ms. now is a reading of a monotonic clock, taken after the previous event. failed is
+// txn.Catalog.CoordinatorFailed.
+func (t *Table) Tick(now time.Duration, failed func(saga uint64) bool) (actions []Action) {
 	var silent []*attempt
 	for _, a := range t.attempts {
 		if a.isDispatching() {
@@ -44,13 +51,13 @@ func (t *Table) Tick(now time.Duration) (actions []Action) {
 		if a.silentTicks++; a.silentTicks == 1 {
 			a.silentSince = now
 		}
-		if a.abandoned(now) || a.silentTicks%idleTicks == 0 {
+		if a.abandoned(now, failed) || a.silentTicks%idleTicks == 0 {
 			silent = append(silent, a)
 		}
 	}
 	slices.SortFunc(silent, func(a, b *attempt) int { return cmp.Compare(a.saga, b.saga) })
 	for _, a := range silent {
-		if !a.abandoned(now) {
+		if !a.abandoned(now, failed) {
 			resp := &engine.SagaResponse{Kind: engine.ResponseIdle, Saga: a.saga, Attempt: a.number}
 			actions = append(actions, Action{Response: resp})
 		} else if release := t.end(a, engine.TaskAbort); release != nil {
@@ -61,6 +68,8 @@ func (t *Table) Tick(now time.Duration) (actions []Action) {
 }
 
 // abandoned reports whether the coordinator has been silent for long enough to release the attempt's branches (D4).
-func (a *attempt) abandoned(now time.Duration) bool {
-	return a.silentTicks >= releaseTicks && now-a.silentSince >= minSilence
+func (a *attempt) abandoned(now time.Duration, failed func(saga uint64) bool) bool {
+	silence := now - a.silentSince
+	return a.silentTicks >= releaseTicks && silence >= minSilence ||
+		silence >= minSilenceOfFailed && failed(uint64(a.saga))
 }

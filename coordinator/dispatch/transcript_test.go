@@ -30,7 +30,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	abort SHARDS [busy=SHARDS] [fail=SHARDS] [retry]
 //	decide [busy=0] [fail=0]            asks the home, which is shard 0 and shares the log
 //	committed                           delivers the Commit for prepared branches
-//	tick COUNT [millis=INTERVAL]
+//	tick COUNT [millis=INTERVAL] [failed]  "failed" means that the catalog has recorded the coordinator's failure
 func TestTranscripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
@@ -118,7 +118,7 @@ func (n *testNode) run(a args) string {
 	case "tick":
 		for range a.numbers(1)[0] {
 			n.now += time.Duration(a.option("millis", 100)[0]) * time.Millisecond
-			for _, action := range n.table.Tick(n.now) {
+			for _, action := range n.table.Tick(n.now, func(uint64) bool { return slices.Contains(a, "failed") }) {
 				n.perform(action)
 			}
 		}

@@ -69,6 +69,9 @@ func (lb *loopback) ShardCount() int { return len(lb.n.engines) }
 // LostBefore implements txn.Catalog.
 func (lb *loopback) LostBefore(int) uint64 { return 0 }
 
+// CoordinatorFailed implements txn.Catalog.
+func (lb *loopback) CoordinatorFailed(uint64) bool { return false }
+
 // CanFailOver implements txn.Catalog.
 func (lb *loopback) CanFailOver(int) bool { return false }
 

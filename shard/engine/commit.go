@@ -47,7 +47,7 @@ func (e *Engine) handleHomeTask(t *Task) {
 	case roles == nil:
 	case t.Kind == TaskBegin && (!e.assignment.sealing || e.branches.live.Get(t.Saga) != nil && !e.sealHeld()):
 		// A seal waits for the sagas that hold locks on the shard, so it must let them finish.
-		t.Txn, ok = roles.home.Begin(t.Timeouts)
+		t.Txn, ok = roles.home.Begin(uint64(t.Saga), t.Timeouts)
 	case t.Kind == TaskKeepPending:
 		roles.home.KeepAlive(t.Txn)
 	case t.Kind == TaskCancel:

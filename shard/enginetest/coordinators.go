@@ -21,6 +21,9 @@ func (Coordinators) ShardCount() int { return RemoteShard + 1 }
 // LostBefore implements txn.Catalog.
 func (Coordinators) LostBefore(int) uint64 { return 0 }
 
+// CoordinatorFailed implements txn.Catalog.
+func (Coordinators) CoordinatorFailed(uint64) bool { return false }
+
 // CanFailOver implements txn.Catalog.
 func (Coordinators) CanFailOver(int) bool { return false }
 

@@ -15,7 +15,10 @@ const (
 	// relayTicks is how long a message stays unanswered before it is also relayed through a third node.
 	relayTicks = 4
 	// pendingTicks is how long a home keeps an ID pending without hearing from its coordinator.
-	pendingTicks = 15
+	// failedPendingTicks applies instead once the catalog has recorded the coordinator's failure. It is not 0, because
+	// a node that has left the cluster may still be completing its transactions.
+	pendingTicks       = 15
+	failedPendingTicks = 2
 	// inDoubtTicks is how long a home must be silent before commands stop waiting for the keys of its transactions.
 	// inDoubtTicksWithReplica applies instead while the home can fail over, because waiting is then worthwhile.
 	inDoubtTicks            = 30

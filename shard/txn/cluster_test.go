@@ -14,11 +14,14 @@ const testShards = 4
 type testCatalog struct {
 	lostBefore  [testShards]uint64
 	canFailOver bool
+	failedSaga  uint64
 }
 
 func (c *testCatalog) ShardCount() int             { return testShards }
 func (c *testCatalog) LostBefore(shard int) uint64 { return c.lostBefore[shard] }
 func (c *testCatalog) CanFailOver(int) bool        { return c.canFailOver }
+
+func (c *testCatalog) CoordinatorFailed(saga uint64) bool { return saga == c.failedSaga }
 
 // primary is a shard in one epoch, on a node of its own.
 type primary struct {

@@ -26,8 +26,11 @@ type Home struct {
 }
 
 // silence counts the ticks since a pending transaction's coordinator was last heard from. The transaction aborts when
-// ticks exceeds limit.
-type silence struct{ ticks, limit int }
+// ticks exceeds limit, or earlier if the coordinator of saga has failed.
+type silence struct {
+	saga         uint64
+	ticks, limit int
+}
 
 // delivery tracks the participants that have yet to acknowledge a decision.
 type delivery struct {
@@ -55,20 +58,20 @@ func (h *Home) canPresumeAbort() bool { return h.tables.swept >= h.catalog.LostB
 //
 // timeouts is the number of the saga's earlier attempts that have timed out. Each one doubles the time for which the ID
 // stays pending without a message from the coordinator, so that a saga with a slow step eventually commits.
-func (h *Home) Begin(timeouts int) (ID, bool) {
+func (h *Home) Begin(saga uint64, timeouts int) (ID, bool) {
 	if !h.canPresumeAbort() {
 		return ID{}, false
 	}
 	h.lastSeq++
 	id := ID{Home: h.self.Shard, Epoch: h.self.Epoch, Seq: h.lastSeq}
-	h.pending[id] = silence{limit: pendingTicks << min(timeouts, MaxTimeouts)}
+	h.pending[id] = silence{saga: saga, limit: pendingTicks << min(timeouts, MaxTimeouts)}
 	return id, true
 }
 
 // KeepAlive records that the coordinator of a pending ID is still working on it.
 func (h *Home) KeepAlive(id ID) {
 	if d, ok := h.pending[id]; ok {
-		h.pending[id] = silence{limit: d.limit}
+		h.pending[id] = silence{saga: d.saga, limit: d.limit}
 	}
 }
 
@@ -166,7 +169,7 @@ func (h *Home) Idle() bool {
 // decisions, and starts a sweep if one is needed. If the shard is sealed, Tick leaves the tables unchanged.
 func (h *Home) Tick(sealed bool, out *Actions) {
 	for id, d := range h.pending { // iteration order does not matter
-		if d.ticks++; d.ticks > d.limit {
+		if d.ticks++; d.ticks > d.limit || d.ticks > failedPendingTicks && h.catalog.CoordinatorFailed(d.saga) {
 			h.Cancel(id)
 		} else {
 			h.pending[id] = d

@@ -48,6 +48,8 @@ type Catalog interface {
 	LostBefore(shard int) uint64
 	// CanFailOver reports whether a replica can replace the shard's primary.
 	CanFailOver(shard int) bool
+	// CoordinatorFailed reports whether a saga belongs to another node that is down, or whose incarnation has ended.
+	CoordinatorFailed(saga uint64) bool
 }
 
 // LostSince reports whether a home has lost data since the given epoch. Only its sweep may then settle the transactions

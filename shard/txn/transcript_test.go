@@ -18,6 +18,8 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 // as home.epoch.seq, and shards in the output as shard@epoch. The commands are:
 //
 //	begin HOME [former]             issues an ID, at the home's former primary if so requested
+//	begin HOME timeouts=COUNT       issues an ID for a saga whose earlier attempts have timed out
+//	fail ID                         makes the home's catalog record the failure of the coordinator
 //	keep-alive ID                   tells the home that the coordinator is alive
 //	cancel ID                       aborts at the home
 //	decide ID SHARDS [local=SHARD]  commits; the local shard shares the home's log and has not prepared
@@ -112,6 +114,7 @@ var commands = map[string]func(c *testCluster, a args){
 	"begin":         (*testCluster).begin,
 	"keep-alive":    func(c *testCluster, a args) { c.shards[a.id().Home].home.KeepAlive(a.id()) },
 	"cancel":        func(c *testCluster, a args) { c.shards[a.id().Home].home.Cancel(a.id()) },
+	"fail":          (*testCluster).failCoordinator,
 	"decide":        (*testCluster).decide,
 	"prepare":       (*testCluster).prepare,
 	"abort":         (*testCluster).abort,
@@ -157,8 +160,12 @@ func (c *testCluster) withEpochs(shards []int) (list []ShardEpoch) {
 	return list
 }
 
+func (c *testCluster) failCoordinator(a args) {
+	c.shards[a.id().Home].catalog.failedSaga = uint64(slices.Index(c.sagas, a.id()) + 1)
+}
+
 func (c *testCluster) begin(a args) {
-	id, ok := c.shard(a, 0).home.Begin(0)
+	id, ok := c.shard(a, 0).home.Begin(uint64(len(c.sagas)+1), append(a.option("timeouts"), 0)[0])
 	if !ok {
 		c.printf("refused")
 		return

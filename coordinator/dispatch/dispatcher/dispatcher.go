@@ -104,12 +104,12 @@ func (d *Dispatcher) handle(req *engine.SagaRequest, remote bool) *engine.SagaRe
 }
 
 // Tick handles the sagas whose coordinators are silent. It must be called about every 100 ms, with this node's
-// time in Unix milliseconds. elapsed reads a monotonic clock.
-func (d *Dispatcher) Tick(now int64, elapsed func() time.Duration) {
+// time in Unix milliseconds. elapsed reads a monotonic clock, and failed is txn.Catalog.CoordinatorFailed.
+func (d *Dispatcher) Tick(now int64, elapsed func() time.Duration, failed func(saga uint64) bool) {
 	for i := range d.stripes {
 		s := &d.stripes[i]
 		s.mu.Lock()
-		actions := s.table.Tick(elapsed()) // An earlier reading could precede a coordinator's latest request.
+		actions := s.table.Tick(elapsed(), failed) // An earlier reading could precede a coordinator's latest request.
 		s.mu.Unlock()
 		for j := range actions {
 			s.respond(s.perform(&actions[j], now))
