@@ -509,6 +509,18 @@ var baseScenarios = []*Scenario{
 		Name: "full-disks", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{fillAllDisks}, refusals: []string{"MISCONF"}, faultCount: 1,
 	},
+	{
+		Name: "blocked-port", Nodes: []int{3, 4}, ReplicationFactor: 2,
+		faults: []fault{firewallOne}, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "blocked-links", Nodes: []int{3, 4}, ReplicationFactor: 2,
+		faults: []fault{firewallWithoutCulprit}, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "blocked-port-and-crash", Nodes: []int{5}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{firewallAndCrashReplica}, clients: 2, faultCount: 1,
+	},
 	{Name: "failed-link", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{failLinkForLong}, faultCount: 1},
 	{Name: "one-way-node", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{isolateOneWayForLong}, faultCount: 1},
 	{

@@ -47,7 +47,7 @@ var everyday = []string{
 	"crashes", "coordinator-crashes", "staggered-crashes", "two-failures", "dead-candidate", "failovers-in-turn",
 	"stalls", "read-across-stall", "partitions", "one-way-node", "failed-link", "lost-quorum", "witness",
 	"replication-factor-3", "factor-1-in-memory", "lost-shards", "zone-outage", "any-two-failures",
-	"failures-while-linking", "failover-spreads", "parallel-repair", "spread-crashes",
+	"failures-while-linking", "failover-spreads", "parallel-repair", "spread-crashes", "blocked-port",
 	// Transactions, pipelines, reads and expiry
 	"in-doubt", "lost-homes", "late-decisions", "late-writes", "pipelines", "strict-pipelines", "replica-reads",
 	"expiry-with-clock-skew", "replaced-functions", "repeated-changes", "crashed-lock-holder",

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/node/watchdog"
@@ -41,6 +42,9 @@ func (n *Node) tick(at time.Time, seq int) {
 		replicas.Collect(gateway.TickInterval / 4)
 		n.Memory.SetBacklog(replicas.Tick())
 		n.reportSuspects(m)
+		if seq%ticksPerSecond == 0 {
+			n.reportUnreachable()
+		}
 		m.SampleTraffic(eventloop.Working(n.driver))
 		n.memoryReporter.Observe(at)
 	}
@@ -64,6 +68,20 @@ func (n *Node) reportSuspects(m *memberParts) {
 	}
 	for _, primary := range m.replication.Suspects(time.Duration(millis) * time.Millisecond) {
 		n.cluster.Suspect(primary)
+	}
+}
+
+// minUnreachableMillis is how long a peer must have been unreachable to be reported. It leaves time to redial.
+const minUnreachableMillis = 2000
+
+// reportUnreachable tells the catalog's leader about the members that are up, but to which this node cannot connect.
+func (n *Node) reportUnreachable() {
+	topo := n.Server.Topology.Load()
+	for i := range topo.Members {
+		m := &topo.Members[i]
+		if m.State != topology.Down && n.peers.UnreachableMillis(m.Number) >= minUnreachableMillis {
+			n.cluster.ReportUnreachable(m.IncarnationID)
+		}
 	}
 }
 

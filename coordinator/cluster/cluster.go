@@ -198,6 +198,7 @@ func (c *Cluster) handleMessages() {
 	t.Handle(kindRaft, c.raft.handleMessage)
 	t.Handle(kindHeartbeat, c.leader.handleHeartbeat)
 	t.Handle(kindHeartbeatAck, c.lease.handleAck)
+	t.Handle(kindUnreachable, c.proposer.handleUnreachable)
 	t.Handle(kindSuspect, c.leader.handleSuspect)
 }
 
@@ -209,6 +210,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindElect, c.discovery.handleBootstrapVote)
 	t.HandleRequest(kindCheckName, c.net.handleCheckName)
 	t.HandleRequest(kindTakeOver, c.leader.handleTakeOver)
+	t.HandleRequest(kindPortCheck, c.proposer.handlePortCheck)
 	t.HandleRequest(kindSeal, c.sealer.handleSeal)
 	t.HandleRequest(kindReport, c.reports.handleRequest)
 	t.HandleRequest(kindResume, c.reports.handleResume)

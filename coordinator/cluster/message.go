@@ -34,6 +34,8 @@ const (
 	kindBackup        // request: a troupev1.BackupRequest
 	kindProbeDisk     // request: test the recipient's disk
 	kindPing          // request: respond at once
+	kindUnreachable   // member to leader: a troupev1.Suspicion about a node whose peer port it cannot reach
+	kindPortCheck     // request from the leader: a troupev1.PortCheck
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.

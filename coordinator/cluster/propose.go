@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -44,6 +45,7 @@ type proposer struct {
 	sealer  *sealer
 
 	lastUnreported atomic.Pointer[failover.Log] // the log that warnNoReport last warned about
+	checkingPorts  sync.Map                     // the IDs of the members that handleUnreachable is checking
 }
 
 // propose implements Cluster.Propose.
@@ -124,6 +126,9 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 		return catalog.Result{}, err
 	case short != nil:
 		return catalog.Result{Refused: catalog.TargetFull, Shortage: short}, nil
+	}
+	if refused := p.screenDrop(ctx, e.GetReplicaDrop()); refused != catalog.Accepted {
+		return catalog.Result{Refused: refused}, nil
 	}
 	prerequisite, screened := p.reports.screenProposal(e)
 	if prerequisite != nil {

@@ -54,7 +54,7 @@ func (l *leader) handleSuspect(from transport.From, payload []byte) {
 	l.tasks.start(func() {
 		defer l.probing.Delete(suspect.ID)
 		term := l.raft.status().Term
-		dialErr := l.probe(&suspect)
+		dialErr := probe(l.tasks.ctx, l.opts.Network, &suspect)
 		if dialErr == nil || l.raft.status().Term != term {
 			return
 		}
@@ -85,19 +85,26 @@ func (l *leader) earlyFailover(id topology.IncarnationID, from transport.From) (
 }
 
 // probe dials a member's peer port. It returns an error only if the result shows that the member's process or machine
-// is gone. A lack of file descriptors or a slow name server says nothing about that.
-func (l *leader) probe(m *topology.Member) error {
-	addr, began := net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)), time.Now()
-	conn, err := network.DialTimeout(l.tasks.ctx, l.opts.Network, addr, probeTimeout)
+// is gone, or that the port is blocked. A lack of file descriptors or a slow name server says nothing about that.
+func probe(ctx context.Context, dialer network.Network, m *topology.Member) error {
+	began := time.Now()
+	err := dialPeerPort(ctx, dialer, m)
 	var netErr net.Error
 	switch {
-	case err == nil:
-		conn.Close()
-	case errors.As(err, new(*net.DNSError)):
+	case err == nil, errors.As(err, new(*net.DNSError)):
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.EHOSTUNREACH):
 		return err
 	case errors.As(err, &netErr) && netErr.Timeout() && time.Since(began) < probeTimeout*5/4:
 		return err // A later timeout means that this process was not running, and may have missed the response.
 	}
 	return nil
+}
+
+// dialPeerPort returns nil if a member's peer port accepts a connection within probeTimeout.
+func dialPeerPort(ctx context.Context, dialer network.Network, m *topology.Member) error {
+	conn, err := network.DialTimeout(ctx, dialer, net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)), probeTimeout)
+	if err == nil {
+		conn.Close()
+	}
+	return err
 }

@@ -98,7 +98,7 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 		if p.net.link(p.host, host).rejects {
 			return nil, opError("dial", syscall.ECONNREFUSED)
 		}
-		if !p.net.passes(p.host, host) || !p.net.passes(host, p.host) {
+		if !p.net.passes(p.host, host) || !p.net.passes(host, p.host) || p.net.link(p.host, host).blocked == to.Port() {
 			continue
 		}
 		if host.process == nil || host.process.listeners[to.Port()] == nil {

@@ -21,6 +21,7 @@ type Net struct {
 type link struct {
 	cut     bool
 	rejects bool          // new connections are refused
+	blocked uint16        // the port whose connections lose all packets, or 0
 	delay   time.Duration // in addition to the network's latency
 	// Each link has its own generator, so that traffic on one link does not change the delays on another.
 	random *rand.Rand
@@ -97,12 +98,20 @@ func (n *Net) Reject(from, to *Host) {
 	n.link(from, to).rejects = true
 }
 
-// Repair undoes Cut and Reject.
+// BlockPort drops all packets of the connections from one host to a port of another until Repair is called, as a
+// firewall can. A link has at most one blocked port.
+func (n *Net) BlockPort(from, to *Host, port uint16) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).blocked = port
+}
+
+// Repair undoes Cut, Reject and BlockPort.
 func (n *Net) Repair(from, to *Host) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.link(from, to)
-	l.cut, l.rejects = false, false
+	l.cut, l.rejects, l.blocked = false, false, 0
 }
 
 // SetDelay sets the additional delay of the packets that are sent from one host to another from now on.

@@ -77,7 +77,7 @@ func (c *conn) deliver() {
 		if !c.roundTripPasses() {
 			c.awaitAcknowledgement()
 		}
-		if c.host().off || !c.net.passes(c.host(), c.peer.host()) {
+		if c.host().off || c.isBlocked() || !c.net.passes(c.host(), c.peer.host()) {
 			return
 		}
 		c.queue, c.queuedBytes = c.queue[1:], c.queuedBytes-len(s.data)
@@ -99,7 +99,13 @@ func (c *conn) receive(data []byte) {
 }
 
 func (c *conn) roundTripPasses() bool {
-	return c.net.passes(c.host(), c.peer.host()) && c.net.passes(c.peer.host(), c.host())
+	return c.net.passes(c.host(), c.peer.host()) && c.net.passes(c.peer.host(), c.host()) && !c.isBlocked()
+}
+
+// isBlocked reports whether Net.BlockPort applies to the connection.
+func (c *conn) isBlocked() bool {
+	return c.net.link(c.host(), c.peer.host()).blocked == c.peer.local.Port() ||
+		c.net.link(c.peer.host(), c.host()).blocked == c.local.Port()
 }
 
 // awaitAcknowledgement schedules a retransmission, unless one is already scheduled.
@@ -155,7 +161,7 @@ func (c *conn) resetIfForgotten() {
 }
 
 func (c *conn) sendReset() {
-	if !c.host().off {
+	if !c.host().off && !c.isBlocked() {
 		c.net.sendPacket(c.host(), c.peer.host(), func() { c.peer.fail(errReset) })
 	}
 }

@@ -129,11 +129,21 @@ func (s *State) Stranded(v View) (members []topology.Member) {
 // continue alone and acknowledge writes that exist nowhere else. The result is false if there is only one other live
 // member, because it is then unclear which of the two is partitioned.
 func (s *State) ShouldFailOverPartitioned(m *Member, v View) bool {
-	others := 0
+	observers, _ := s.PortObservers(m, v)
+	return observers != nil
+}
+
+// PortObservers returns the responsive members that can tell whether m's peer port is reachable, and the replicas that
+// would replace m. Both are nil unless there are at least two observers, and those replicas hold all of m's shards.
+func (s *State) PortObservers(m *Member, v View) (observers, successors []*Member) {
 	for i := range s.members {
 		if other := &s.members[i]; other != m && other.State != topology.Down && v.responsive(other) {
-			others++
+			observers = append(observers, other)
 		}
 	}
-	return others > 1 && s.canReplace(m, s.candidates(m, both(m.keptRunning, both(v.responsive, s.isRunning))))
+	successors = s.candidates(m, both(m.keptRunning, both(v.responsive, s.isRunning)))
+	if len(observers) < 2 || !s.canReplace(m, successors) {
+		return nil, nil
+	}
+	return observers, successors
 }

@@ -1614,7 +1614,7 @@ func (x *PlannedMove) GetReplicas() []uint32 {
 	return nil
 }
 
-// Suspicion tells the leader the incarnation ID of a primary with which a replica has lost contact.
+// Suspicion tells the leader the incarnation ID of a primary with which the sender has lost contact.
 type Suspicion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Primary       uint32                 `protobuf:"varint,1,opt,name=primary,proto3" json:"primary,omitempty"`
@@ -1659,6 +1659,60 @@ func (x *Suspicion) GetPrimary() uint32 {
 	return 0
 }
 
+// PortCheck asks a node to dial peer ports, which it names by incarnation ID. The request succeeds only if the node
+// cannot reach the suspect, but can reach all of the others.
+type PortCheck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Suspect       uint32                 `protobuf:"varint,1,opt,name=suspect,proto3" json:"suspect,omitempty"`
+	Others        []uint32               `protobuf:"varint,2,rep,packed,name=others,proto3" json:"others,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PortCheck) Reset() {
+	*x = PortCheck{}
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PortCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PortCheck) ProtoMessage() {}
+
+func (x *PortCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PortCheck.ProtoReflect.Descriptor instead.
+func (*PortCheck) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *PortCheck) GetSuspect() uint32 {
+	if x != nil {
+		return x.Suspect
+	}
+	return 0
+}
+
+func (x *PortCheck) GetOthers() []uint32 {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
 // IncarnationResponse identifies the process that listens at an address.
 type IncarnationResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1669,7 +1723,7 @@ type IncarnationResponse struct {
 
 func (x *IncarnationResponse) Reset() {
 	*x = IncarnationResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1735,7 @@ func (x *IncarnationResponse) String() string {
 func (*IncarnationResponse) ProtoMessage() {}
 
 func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1748,7 @@ func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncarnationResponse.ProtoReflect.Descriptor instead.
 func (*IncarnationResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *IncarnationResponse) GetIncarnation() uint64 {
@@ -1716,7 +1770,7 @@ type LogPositionResponse struct {
 
 func (x *LogPositionResponse) Reset() {
 	*x = LogPositionResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[20]
+	mi := &file_troupe_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +1782,7 @@ func (x *LogPositionResponse) String() string {
 func (*LogPositionResponse) ProtoMessage() {}
 
 func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[20]
+	mi := &file_troupe_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +1795,7 @@ func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPositionResponse.ProtoReflect.Descriptor instead.
 func (*LogPositionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LogPositionResponse) GetRecoveries() uint64 {
@@ -1776,7 +1830,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[21]
+	mi := &file_troupe_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1842,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[21]
+	mi := &file_troupe_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1855,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MembershipResponse) GetIsMember() bool {
@@ -1832,7 +1886,7 @@ type RecoveryPointRequest struct {
 
 func (x *RecoveryPointRequest) Reset() {
 	*x = RecoveryPointRequest{}
-	mi := &file_troupe_v1_control_proto_msgTypes[22]
+	mi := &file_troupe_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1898,7 @@ func (x *RecoveryPointRequest) String() string {
 func (*RecoveryPointRequest) ProtoMessage() {}
 
 func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[22]
+	mi := &file_troupe_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +1911,7 @@ func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryPointRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RecoveryPointRequest) GetStep() uint32 {
@@ -1908,7 +1962,7 @@ type RecoveryPointResponse struct {
 
 func (x *RecoveryPointResponse) Reset() {
 	*x = RecoveryPointResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[23]
+	mi := &file_troupe_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1920,7 +1974,7 @@ func (x *RecoveryPointResponse) String() string {
 func (*RecoveryPointResponse) ProtoMessage() {}
 
 func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[23]
+	mi := &file_troupe_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1933,7 +1987,7 @@ func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryPointResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RecoveryPointResponse) GetPosition() uint64 {
@@ -1974,7 +2028,7 @@ type KeyCounts struct {
 
 func (x *KeyCounts) Reset() {
 	*x = KeyCounts{}
-	mi := &file_troupe_v1_control_proto_msgTypes[24]
+	mi := &file_troupe_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1986,7 +2040,7 @@ func (x *KeyCounts) String() string {
 func (*KeyCounts) ProtoMessage() {}
 
 func (x *KeyCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[24]
+	mi := &file_troupe_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1999,7 +2053,7 @@ func (x *KeyCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCounts.ProtoReflect.Descriptor instead.
 func (*KeyCounts) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KeyCounts) GetShards() []*CatalogKeys {
@@ -2161,7 +2215,10 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\bsplit_at\x18\x05 \x01(\rR\asplitAt\x12\x1a\n" +
 	"\breplicas\x18\x06 \x03(\rR\breplicas\"%\n" +
 	"\tSuspicion\x12\x18\n" +
-	"\aprimary\x18\x01 \x01(\rR\aprimary\"7\n" +
+	"\aprimary\x18\x01 \x01(\rR\aprimary\"=\n" +
+	"\tPortCheck\x12\x18\n" +
+	"\asuspect\x18\x01 \x01(\rR\asuspect\x12\x16\n" +
+	"\x06others\x18\x02 \x03(\rR\x06others\"7\n" +
 	"\x13IncarnationResponse\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\"_\n" +
 	"\x13LogPositionResponse\x12\x1e\n" +
@@ -2201,7 +2258,7 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_troupe_v1_control_proto_goTypes = []any{
 	(*Envelope)(nil),              // 0: troupe.v1.Envelope
 	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
@@ -2222,15 +2279,16 @@ var file_troupe_v1_control_proto_goTypes = []any{
 	(*HeartbeatAge)(nil),          // 16: troupe.v1.HeartbeatAge
 	(*PlannedMove)(nil),           // 17: troupe.v1.PlannedMove
 	(*Suspicion)(nil),             // 18: troupe.v1.Suspicion
-	(*IncarnationResponse)(nil),   // 19: troupe.v1.IncarnationResponse
-	(*LogPositionResponse)(nil),   // 20: troupe.v1.LogPositionResponse
-	(*MembershipResponse)(nil),    // 21: troupe.v1.MembershipResponse
-	(*RecoveryPointRequest)(nil),  // 22: troupe.v1.RecoveryPointRequest
-	(*RecoveryPointResponse)(nil), // 23: troupe.v1.RecoveryPointResponse
-	(*KeyCounts)(nil),             // 24: troupe.v1.KeyCounts
-	(*CatalogPosition)(nil),       // 25: troupe.v1.CatalogPosition
-	(*CatalogRecoveryPoint)(nil),  // 26: troupe.v1.CatalogRecoveryPoint
-	(*CatalogKeys)(nil),           // 27: troupe.v1.CatalogKeys
+	(*PortCheck)(nil),             // 19: troupe.v1.PortCheck
+	(*IncarnationResponse)(nil),   // 20: troupe.v1.IncarnationResponse
+	(*LogPositionResponse)(nil),   // 21: troupe.v1.LogPositionResponse
+	(*MembershipResponse)(nil),    // 22: troupe.v1.MembershipResponse
+	(*RecoveryPointRequest)(nil),  // 23: troupe.v1.RecoveryPointRequest
+	(*RecoveryPointResponse)(nil), // 24: troupe.v1.RecoveryPointResponse
+	(*KeyCounts)(nil),             // 25: troupe.v1.KeyCounts
+	(*CatalogPosition)(nil),       // 26: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 27: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 28: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
 	6,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
@@ -2238,7 +2296,7 @@ var file_troupe_v1_control_proto_depIdxs = []int32{
 	5,  // 2: troupe.v1.Heartbeat.traffic:type_name -> troupe.v1.Traffic
 	3,  // 3: troupe.v1.Heartbeat.vitals:type_name -> troupe.v1.Vitals
 	4,  // 4: troupe.v1.Heartbeat.observations:type_name -> troupe.v1.Observation
-	25, // 5: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	26, // 5: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
 	11, // 6: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
 	10, // 7: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
 	16, // 8: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
@@ -2248,8 +2306,8 @@ var file_troupe_v1_control_proto_depIdxs = []int32{
 	15, // 12: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
 	14, // 13: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
 	13, // 14: troupe.v1.LeaderReport.slow:type_name -> troupe.v1.SlowMember
-	26, // 15: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
-	27, // 16: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	27, // 15: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	28, // 16: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
 	17, // [17:17] is the sub-list for method output_type
 	17, // [17:17] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
@@ -2269,7 +2327,7 @@ func file_troupe_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
