@@ -213,7 +213,7 @@ type Assignment struct {
 	// Wanted lists the replicas that the shard should have, without the primary. The primary syncs those that are not
 	// in InSync. Any other replica leaves InSync once the set is full without it.
 	Wanted MemberSet
-	// Stale lists the members that have left InSync but still have a copy, with the one that left last first. They lack
+	// Stale lists the members that have left InSync but still have a copy, with the newest copy first. They lack
 	// acknowledged writes, so they are promoted only if the shard would otherwise restart empty. The list outlasts
 	// changes of primary. It is cleared once InSync is full, and when the shard is moved, split or emptied.
 	Stale MemberSet
@@ -254,6 +254,8 @@ type StoredShard struct {
 	// Epoch is the last epoch in which the stored data was current. It is 0 if the data arrived in a move and the node
 	// never learned that the move was committed. MoveID then identifies that move.
 	Epoch, MoveID uint64
+	// Position is where the data ends in the log of that epoch's primary. It is set only for the copies of a join.
+	Position uint64
 }
 
 // HasData reports whether any version of the shard is stored.

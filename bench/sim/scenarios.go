@@ -345,6 +345,24 @@ var baseScenarios = []*Scenario{
 		restoresOldCopy: true,
 	},
 	{
+		Name: "old-directory-beside-stale-copy", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{restoreOldDirectoryBesideStaleCopy}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+		MayLoseData: true, restoresOldCopy: true,
+	},
+	{
+		Name: "old-directory-beside-restarting-node", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{restoreOldDirectoryBesideRestartingNode}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+		MayLoseData: true, restoresOldCopy: true,
+	},
+	{
+		Name: "shortened-journal", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{shortenJournal}, workloads: onlyPipelines, clients: 2, faultCount: 1, restoresOldCopy: true,
+	},
+	{
+		Name: "empty-directory", Nodes: []int{3}, ReplicationFactor: 1, Sync: "everysec",
+		faults: []fault{startWithEmptyDirectory}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
 		Name: "slow-start", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{startOneLate}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},

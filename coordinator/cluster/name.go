@@ -115,6 +115,7 @@ func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.Catalo
 	case p.isRunningBeside(ctx, &previous, joiner) || p.isRunningBeside(ctx, &namesake, joiner):
 		return catalog.NameTaken
 	case namesake.ID != "" && !p.removeIfReplaceable(ctx, &namesake):
+		p.reports.awaitName(join)
 		leader, _ := p.store.selfMember()
 		return errNameOfStoppedMember(&namesake, fmt.Sprintf("--host %s --port %d", leader.Host, leader.ClientPort))
 	case sameActorAddress(&previous, joiner) && p.opts.OnLoopback():

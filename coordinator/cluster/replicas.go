@@ -36,6 +36,8 @@ type DropOptions struct {
 	Forget bool
 	// Idle is set if no shard seems to need the replica. DropReplica returns catalog.ReplicaInUse if one does.
 	Idle bool
+	// Committed is a committed position of the log, by which the replica's stale copies are ranked. It may be 0.
+	Committed uint64
 }
 
 // DropReplica removes a replica from the in-sync sets of this node's log and shards, and returns the catalog's epoch
@@ -50,12 +52,20 @@ func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, o D
 		}
 		e := catalog.NewReplicaDrop(self, catalog.IncarnationRef{ID: other.ID}, o.Partitioned)
 		e.GetReplicaDrop().Retained, e.GetReplicaDrop().Idle = !o.Forget, o.Idle
+		e.GetReplicaDrop().Committed = o.Committed
 		return e
 	})
 	if errors.Is(err, errReplicaEnded) {
 		return c.store.epoch(), nil
 	}
 	return epoch, err
+}
+
+// ForgetCopies removes this node from the stale members of the given shards. It fails if the catalog has changed since
+// topo.
+func (c *Cluster) ForgetCopies(ctx context.Context, topo *topology.Topology, shards []int) error {
+	_, err := c.Propose(ctx, catalog.NewForgetCopies(topo.Self, shards, topo.Epoch))
+	return err
 }
 
 // minDropBackoff is the first delay before a failed switchover repeats DropReplica. It is short because the shards are

@@ -253,6 +253,15 @@ func (rs *reports) addKeyCounts(join *troupev1.CatalogJoin) {
 	})
 }
 
+// awaitName calls catalog.WaitingJoins.AwaitName.
+func (rs *reports) awaitName(join *troupev1.CatalogJoin) {
+	rs.store.read(func(s *catalog.State) {
+		rs.mu.Lock()
+		defer rs.mu.Unlock()
+		rs.waiting.AwaitName(s, join, rs.opts.leaseNow())
+	})
+}
+
 var errLoadsUnknown = errors.New("the catalog's leader has not heard from every node yet")
 
 // checkRoom runs catalog.State.RoomCheck for e on the leader, which may complete e. It returns errLoadsUnknown if the

@@ -30,6 +30,8 @@ type ShardReplicas struct {
 	// Stale lists the running nodes whose copies lack the latest writes. The first is promoted if the shard would
 	// otherwise restart empty.
 	Stale []topology.MemberNumber `json:"stale,omitempty"`
+	// DownStale lists the nodes that are down, but whose disks held a stale copy.
+	DownStale []topology.MemberNumber `json:"down_stale,omitempty"`
 }
 
 // shardReplicasOf returns the replicas of a shard. target is the result of Topology.ReplicaTarget.
@@ -51,6 +53,8 @@ func shardReplicasOf(topo *topology.Topology, a *topology.Assignment, target int
 	for _, n := range a.Stale.Members() {
 		if m := topo.Member(n); m != nil && m.State != topology.Down {
 			r.Stale = append(r.Stale, n)
+		} else if m != nil && m.DiskID != 0 {
+			r.DownStale = append(r.DownStale, n)
 		}
 	}
 	return r
@@ -94,6 +98,8 @@ type Fallback struct {
 	// Unreachable and Down list the unresponsive nodes that may have an in-sync replica of a shard that is AtRisk.
 	// Those in Down have it on their disks.
 	Unreachable, Down []*NodeStatus
+	// DownStale lists the nodes that are down with a stale copy of a shard that counts as Empty.
+	DownStale []*NodeStatus
 }
 
 // AtRisk returns the number of shards that would lose acknowledged writes.
@@ -118,6 +124,7 @@ func (st *ClusterStatus) FallbackOf(n *NodeStatus) (f Fallback) {
 			f.Stale.add(stale[:1])
 		} else {
 			f.Empty++
+			f.DownStale = appendNew(f.DownStale, st.nodesOf(s.DownStale)...)
 		}
 		f.Unreachable = appendNew(f.Unreachable, st.nodesOf(slices.Concat(s.InSync, s.Restored))...)
 		f.Down = appendNew(f.Down, st.nodesOf(s.Down)...)
@@ -189,7 +196,8 @@ func (st *ClusterStatus) BeforeRemoval(n *NodeStatus) string {
 		advice = append(advice, "Restart "+n.Name+" with its own --dir instead, which recovers its data if that "+
 			"directory is intact. A node that was started with an empty --dir recovers nothing.")
 	}
-	for _, replica := range st.FallbackOf(n).Down {
+	f := st.FallbackOf(n)
+	for _, replica := range appendNew(f.Down, f.DownStale...) {
 		advice = append(advice,
 			"Do not remove it before you have restarted "+replica.Name+", whose disk may have a replica.")
 	}
@@ -201,7 +209,9 @@ func (st *ClusterStatus) BeforeRemoval(n *NodeStatus) string {
 func (st *ClusterStatus) DependentsOf(n *NodeStatus) (names []string) {
 	for i := range st.Shards {
 		s := &st.Shards[i]
-		if s.Up || !slices.Contains(s.Down, n.Number) || len(st.responsive(slices.Concat(s.InSync, s.Restored))) > 0 {
+		hasCopy := slices.Contains(s.Down, n.Number) ||
+			slices.Contains(s.DownStale, n.Number) && len(st.responsive(s.Stale)) == 0
+		if s.Up || !hasCopy || len(st.responsive(slices.Concat(s.InSync, s.Restored))) > 0 {
 			continue
 		}
 		if primary := st.Node(s.Primary); primary != nil {

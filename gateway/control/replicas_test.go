@@ -96,6 +96,7 @@ func TestRemoval(t *testing.T) {
 		"failover is delayed":  {shards{heldBy(up1), heldBy(up2)}, "can lose its latest writes", false},
 		"one has no replica":   {shards{heldBy(restarted), {}}, "all keys in 1 of its 2 shards", false},
 		"one is down":          {shards{heldBy(restarted), heldBy(down)}, "all keys in 1 of its 2 shards", true},
+		"stale and down":       {shards{{Stale: set{down}}}, "all keys in its 1 shard", true},
 		"one is stale": {
 			shards{heldBy(restarted), stale}, "writes to 1 of its 2 shards, because only a stale replica on up2", false,
 		},

@@ -112,6 +112,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyReplicaAdd(c.ReplicaAdd)
 	case *troupev1.CatalogEntry_ReplicaDrop:
 		return s.applyReplicaDrop(c.ReplicaDrop)
+	case *troupev1.CatalogEntry_ForgetCopies:
+		return s.applyForgetCopies(c.ForgetCopies)
 	case *troupev1.CatalogEntry_PlaceReplicas:
 		return s.applyPlaceReplicas(c.PlaceReplicas)
 	case *troupev1.CatalogEntry_Failover:

@@ -13,8 +13,8 @@ import (
 // when the primary joins; see hasBetterCopy.
 //
 // Invariant: no store replaces a better in-sync replica of a shard, unless the store has only lost its tail and has
-// waited for RestoredReplicaDelay, or an operator has resumed it. No two nodes wait for each other, because a node does
-// not wait for a replica that is itself waiting with a store that is no better.
+// waited for RestoredReplicaDelay, or an operator has resumed it. No two nodes wait for each other's replicas, because
+// a node does not wait for a replica that is itself waiting with a store that is no better.
 
 // hasBetterCopy reports whether a running member of sh's in-sync set has more of the shard than its primary, which is
 // joining with the entry e.
@@ -81,6 +81,98 @@ func (w *WaitingJoins) awaitBetterStore(s *State, node *waitingNode, v View) *Jo
 	return s.newJoinWait(node, reason, awaited, elapsed, limit)
 }
 
+// awaitLastCopies returns a wait if the node's join would empty a shard, or reopen it from a damaged store, while an
+// absent member has a better copy on its disk. The wait has no time limit, unless nodes wait for each other after a
+// power failure. One of them must then give up a copy, and an operator could do no better. An operator may still have
+// the right directory for a damaged store, so that never gives up.
+func (w *WaitingJoins) awaitLastCopies(s *State, node *waitingNode, v View) *JoinWait {
+	var awaited []*Member
+	m := s.ByID(string(node.join.GetMember().GetId()))
+	if m != nil && !s.lacksDisk(m, node.join) && !s.rollsBackFirst(m, node.join) {
+		awaited = w.lastCopyHolders(s, m, node, both(s.isRunning, v.responsive))
+	}
+	if len(awaited) == 0 {
+		node.copyWait, node.resumedWithoutCopies = stopwatch{}, false
+	}
+	if len(awaited) == 0 || node.resumedWithoutCopies {
+		return nil
+	}
+	elapsed := node.copyWait.elapsed(v.Now)
+	if elapsed >= maxRequestAge && m.StoreCondition(node.join) != topology.StoreDamaged && w.isDeadlocked(s, m) {
+		return nil
+	}
+	return s.newJoinWait(node, AwaitsStaleCopy, awaited, elapsed, 0)
+}
+
+// rollsBackFirst reports whether the join entry e can only make m roll its logs back, which may bring shards back.
+func (s *State) rollsBackFirst(m *Member, e *troupev1.CatalogJoin) bool {
+	return len(s.rollbackLimits(m, e)) > 0 && s.candidatesBeforeJoin(m, e) == nil
+}
+
+// isDeadlocked reports whether m is part of a cycle of waits for copies, and depends on no node that could still join.
+func (w *WaitingJoins) isDeadlocked(s *State, m *Member) bool {
+	reached := map[string]bool{}
+	for pending := []*Member{m}; len(pending) > 0; pending = pending[1:] {
+		node := w.nodes[pending[0].ID]
+		if node == nil || node.wait == nil || node.wait.Reason != AwaitsStaleCopy {
+			return false
+		}
+		for _, name := range node.wait.For {
+			if next := s.ByName(name); next != nil && !reached[name] {
+				reached[name], pending = true, append(pending, next)
+			}
+		}
+	}
+	return reached[m.Name]
+}
+
+// lastCopyHolders returns the members for which awaitLastCopies makes node, the next incarnation of m, wait.
+func (w *WaitingJoins) lastCopyHolders(s *State, m *Member, node *waitingNode, present func(*Member) bool) []*Member {
+	store, awaited := s.returningStore(m, node.join), map[topology.MemberNumber]bool{}
+	isPresent := func(n topology.MemberNumber) bool { return present(s.ByNumber(n)) }
+	reported := w.reportedVersions(s)
+	for i := range s.shards {
+		sh := &s.shards[i]
+		if sh.Primary != m.Number || sh.Replicas().Filter(isPresent).Len() > 0 ||
+			!store.damaged && (store.canContinue(i, sh) || sh.Stale.Filter(isPresent).Len() > 0) {
+			continue
+		}
+		best, holders := store.salvaged[i], sh.Stale
+		for _, n := range sh.Stale.Filter(isPresent).Members() {
+			best = newest(best, sh.staleVersion(n))
+		}
+		if !best.exists() && !store.canContinue(i, sh) && !node.resumed {
+			holders = holders.With(sh.Replicas().Members()...) // The wait for these may have had a time limit.
+		}
+		for _, n := range holders.Members() {
+			version := sh.staleVersion(n)
+			if versions, ok := reported[n]; ok {
+				version = versions[i]
+			}
+			// The catalog would promote a member without a disk until it is marked down.
+			holder := s.ByNumber(n)
+			awaited[n] = awaited[n] || version.compare(best) > 0 && (holder.DiskID != 0 || !isDown(holder))
+		}
+	}
+	return s.dataNodesWhere(func(holder *Member) bool { return awaited[holder.Number] })
+}
+
+// reportedVersions returns the versions on the disks of the members that are down and are asking to join.
+func (w *WaitingJoins) reportedVersions(s *State) map[topology.MemberNumber]map[int]copyVersion {
+	reported := map[topology.MemberNumber]map[int]copyVersion{}
+	for _, m := range s.dataNodesWhere(isDown) {
+		if join := w.joinOf(m); m.keepsStore(join) && len(s.rollbackLimits(m, join)) == 0 {
+			reported[m.Number] = s.storedVersions(join)
+		}
+	}
+	return reported
+}
+
+// lacksDisk reports whether m asks to join without the directory that holds its shards, and no replica can replace it.
+func (s *State) lacksDisk(m *Member, e *troupev1.CatalogJoin) bool {
+	return m.DiskID != 0 && !m.keepsStore(e) && s.ShardCount(m.Number) > 0 && s.candidatesBeforeJoin(m, e) == nil
+}
+
 // maxWaitSeconds keeps a limit in milliseconds from overflowing, whatever the value of replace-after.
 const maxWaitSeconds = 1 << 40
 
@@ -90,7 +182,7 @@ func (w *WaitingJoins) Resume(s *State, name string, now int64) *JoinWait {
 	w.expire(s, now)
 	if m := s.ByName(name); m != nil {
 		if node := w.nodes[m.ID]; node != nil && node.wait != nil && node.wait.Reason.AwaitsReplica() {
-			node.resumed = true
+			node.resumed, node.resumedWithoutCopies = true, node.wait.Reason == AwaitsStaleCopy
 			return node.wait
 		}
 	}

@@ -54,7 +54,9 @@ func AddStoredShards(join *Entry, stored []topology.StoredShard) {
 
 func encodeStoredShards(stored []topology.StoredShard) (e []*troupev1.CatalogStoredShard) {
 	for _, sh := range stored {
-		e = append(e, &troupev1.CatalogStoredShard{Shard: uint32(sh.Shard), Epoch: sh.Epoch, Move: sh.MoveID})
+		e = append(e, &troupev1.CatalogStoredShard{
+			Shard: uint32(sh.Shard), Epoch: sh.Epoch, Move: sh.MoveID, Position: sh.Position,
+		})
 	}
 	return e
 }

@@ -2,7 +2,7 @@ package catalog
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Catalog limits. Every node keeps the whole catalog in memory, and a snapshot must fit in one message of about 3.8
+// Catalog limits. Every node keeps the whole catalog in memory, and a snapshot must fit in one message of about 3.9
 // MiB. The largest possible member list takes 1 MiB of that.
 const (
 	// MaxShards limits the number of shards.
@@ -36,7 +36,7 @@ const (
 	// settings at once.
 	MaxEntry = 1 << 20
 	// MaxSnapshot matches the consensus layer's limit on a snapshot.
-	MaxSnapshot = 3920 << 10
+	MaxSnapshot = 4000 << 10
 	// MaxPreviousIncarnations limits how many ended incarnations with surviving data are remembered. It is enough for
 	// months of restarts, yet leaves most incarnation IDs free for reuse.
 	MaxPreviousIncarnations = topology.MaxIncarnationID / 16

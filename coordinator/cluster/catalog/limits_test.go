@@ -30,7 +30,8 @@ func TestLargestCatalogFits(t *testing.T) {
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
 			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64,
-			durableOffset: math.MaxUint64, lostTailAt: math.MaxUint64,
+			durableOffset: math.MaxUint64, lostTailAt: math.MaxUint64, committed: math.MaxUint64,
+			resumedFrom:      LogPosition{topology.MaxIncarnationID, math.MaxUint64},
 			pastIncarnations: slices.Repeat([]uint64{math.MaxUint64}, maxPastIncarnations),
 			Member: topology.Member{
 				Number: topology.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText),
@@ -50,11 +51,17 @@ func TestLargestCatalogFits(t *testing.T) {
 		set[i] = topology.MemberNumber(MaxMembers - i)
 	}
 	wanted := topology.NewMemberSet(set[:topology.MaxReplicationFactor]...)
+	var copies staleCopies
+	for i := range copies {
+		copies[i] = staleCopy{set[i], copyVersion{math.MaxUint64, math.MaxUint64}}
+	}
+	// A set that is not full takes more space than the largest one, because it can have stale members.
+	largest, set := set, topology.NewMemberSet(set[:maxStaleCopies]...)
 	for range MaxShards {
-		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: topology.Assignment{
+		s.shards = append(s.shards, shard{keys: math.MaxInt64, staleCopies: copies, Assignment: topology.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64,
-			LostBefore: math.MaxUint64, InSync: set, Inherited: set, // A full set has no stale members.
+			LostBefore: math.MaxUint64, InSync: set, Inherited: set, Stale: set,
 			Unlinked: set, Wanted: wanted, MoveReplicas: wanted,
 			Origin: topology.Origin{
 				Kind: topology.OriginFailedOver, From: topology.MaxIncarnationID, Cut: math.MaxUint64,
@@ -63,6 +70,9 @@ func TestLargestCatalogFits(t *testing.T) {
 		}})
 	}
 	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, s.shardsForRollback()
+	for i := range s.pointShards {
+		s.pointShards[i].InSync, s.pointShards[i].Inherited = largest, largest
+	}
 	base := len(s.Snapshot())
 	for i := range MaxSettings {
 		name := fmt.Sprint(i)

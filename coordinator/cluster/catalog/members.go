@@ -61,7 +61,7 @@ func (m *Member) setState(down bool, at int64, epoch uint64) {
 func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	m, ok := newMember(e.GetMember(), e.GetAt())
 	if !ok || m.Incarnation == 0 || len(e.GetStoredShards()) > MaxShards ||
-		len(e.GetCopies()) > maxCopies || len(e.GetReplicaLogs()) > MaxMembers {
+		len(e.GetCopies()) > maxCopies || max(len(e.GetReplicaLogs()), len(e.GetReplicaCommits())) > MaxMembers {
 		return refuse(Malformed)
 	}
 	if !supports(e.GetMember(), s.clusterVersion) {
@@ -122,7 +122,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		}
 		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync =
 			m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
-		next.forced = m.forced
+		next.forced, next.committed, next.resumedFrom = m.forced, m.committed, m.resumedFrom
 		if reflect.DeepEqual(next.Member, m.Member) && next.RaftID == m.RaftID {
 			return Result{Number: m.Number}
 		}
@@ -138,7 +138,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		return refuse(DataAbandoned)
 	}
 	candidates := s.candidatesBeforeJoin(m, e)
-	if candidates == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
+	if s.lacksDisk(m, e) {
 		return refuse(DiskMissing)
 	}
 	// Ended names an incarnation that the proposer knows can no longer be serving.
@@ -157,7 +157,8 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if next.Witness {
 		s.stopWanting(m.Number)
 	}
-	next.lostTailAt = s.lostTailAfterJoin(m, e)
+	next.lostTailAt, next.resumedFrom = s.lostTailAfterJoin(m, e), s.resumedFromAfterJoin(m, e)
+	s.recordReplicaCommits(m, e)
 	s.recordStoreLoss(m, e)
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)
@@ -224,8 +225,8 @@ func (s *State) missedFailover(i int, e *troupev1.CatalogJoin) bool {
 // more of them; see useLastCopy for the others. Moves to and from the member are cancelled. e is nil if the member is
 // not returning.
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
-	present := matchingShards(s.shards, e.GetStoredShards())
-	losses := newShardLosses(s.ByNumber(n), at)
+	store := s.returningStore(s.ByNumber(n), e)
+	present, losses := store.present, newShardLosses(s.ByNumber(n), at)
 	sameDisk := s.ByNumber(n).keepsStore(e)
 	for i := range s.shards {
 		sh := &s.shards[i]
@@ -239,10 +240,13 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 		neverOpened := sameDisk && !present[i] && sh.justEmptied()
 		resumesPromotion := !present[i] && sh.startsFromCopy(i, e)
 		hasOlderCopy := resumesPromotion && s.missedFailover(i, e)
+		newer := s.newerStaleMember(sh, store.salvaged[i])
 		sh.Epoch++
 		switch {
-		case s.hasBetterCopy(sh, e), hasOlderCopy && s.lastCopyHolder(sh) != nil:
+		case s.hasBetterCopy(sh, e), hasOlderCopy && !store.damaged && s.lastCopyHolder(sh) != nil:
 			s.useLastCopy(sh, s.ByNumber(n), losses)
+		case store.damaged && newer != nil:
+			s.promoteCopy(sh, newer, losses)
 		case hasOlderCopy:
 			sh.Origin = topology.Origin{Kind: topology.OriginStaleReplica, From: sh.Origin.From, Base: sh.Origin.Base}
 		case present[i]:
@@ -253,6 +257,8 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 			if sh.Origin.Kind == topology.OriginSwitchedOver { // This is like a failover before the shard was opened.
 				sh.Origin.Kind, sh.Origin.From = topology.OriginFailedOver, s.ByNumber(n).IncarnationID
 			}
+		case store.salvaged[i].exists():
+			s.promoteCopy(sh, s.ByNumber(n), losses)
 		default:
 			s.useLastCopy(sh, s.ByNumber(n), losses)
 		}

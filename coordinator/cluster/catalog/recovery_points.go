@@ -164,18 +164,21 @@ func (s *State) shardsForRollback() []shard {
 
 // RestartInfo is what a node's disk records about how its previous incarnation ended.
 type RestartInfo struct {
-	ReplicaLogs   []LogPosition           // the ends of the logs that are replicated on this disk
-	Copies        []topology.StoredShard  // the shards in those replicas, and those between two logs
-	Condition     topology.StoreCondition // as far as the store can tell; see Member.StoreCondition
-	DurableOffset uint64                  // the offset at which the journal ends
-	RolledBackTo  uint64                  // the position to which the log was rolled back; see RollbackRequired
+	ReplicaLogs    []LogPosition           // the ends of the logs that are replicated on this disk
+	ReplicaCommits []LogPosition           // how far the disk shows those logs to be committed
+	Position       uint64                  // the end of the node's own log
+	Copies         []topology.StoredShard  // the shards in those replicas, and those between two logs
+	Condition      topology.StoreCondition // as far as the store can tell; see Member.StoreCondition
+	DurableOffset  uint64                  // the offset at which the journal ends
+	RolledBackTo   uint64                  // the position to which the log was rolled back; see RollbackRequired
 }
 
 // AddTo adds r to a join entry.
 func (r RestartInfo) AddTo(entry *Entry) {
 	e := entry.GetJoin()
 	e.StoreCondition, e.RolledBackTo = uint32(r.Condition), r.RolledBackTo
-	e.Member.DurableOffset = r.DurableOffset
+	e.Member.DurableOffset, e.Position = r.DurableOffset, r.Position
+	e.ReplicaCommits = EncodePositions(r.ReplicaCommits)
 	e.ReplicaLogs, e.Copies = EncodePositions(r.ReplicaLogs), encodeStoredShards(r.Copies)
 }
 

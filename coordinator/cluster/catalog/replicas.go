@@ -142,8 +142,10 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 			return refuse(ReplicaInUse)
 		}
 		s.dropReplica(primary, replica.Number)
-		if !e.GetRetained() {
-			for _, sh := range s.shardsOf(primary) {
+		for _, sh := range s.shardsOf(primary) {
+			if e.GetRetained() {
+				sh.demoteAt(replica.Number, e.GetCommitted())
+			} else {
 				sh.forget(replica.Number)
 			}
 		}
@@ -210,12 +212,18 @@ func (s *State) advanceLogVersions(members ...topology.MemberNumber) {
 
 // candidatesBeforeJoin returns the replicas that must be promoted before m's next incarnation can join with the entry
 // e. It returns nil if there are none. It also returns nil if they lack some shards, and the joining member can restore
-// all of the missing shards from its disk.
+// all of the missing shards from its disk, or has a damaged store with the last copy of one.
 func (s *State) candidatesBeforeJoin(m *Member, e *troupev1.CatalogJoin) []*Member {
 	candidates := s.candidates(m, m.successorsAtJoin(e))
-	missing, present := s.missingShards(m, candidates...), matchingShards(s.shards, e.GetStoredShards())
-	isLost := func(i int) bool { return !present[i] && !s.shards[i].startsFromCopy(i, e) }
-	if len(missing) > 0 && !slices.ContainsFunc(missing, isLost) {
+	missing, store := s.missingShards(m, candidates...), s.returningStore(m, e)
+	isLost := func(i int) bool {
+		sh, salvaged := &s.shards[i], store.salvaged[i]
+		return !store.canContinue(i, sh) && (!salvaged.exists() || s.newerStaleMember(sh, salvaged) != nil)
+	}
+	// A failover would empty a shard of which only the joining member has a copy.
+	isLastCopy := func(i int) bool { return !isLost(i) && s.lastCopyHolder(&s.shards[i]) == nil }
+	if len(missing) > 0 && !slices.ContainsFunc(missing, isLost) ||
+		store.damaged && slices.ContainsFunc(missing, isLastCopy) {
 		return nil
 	}
 	return candidates

@@ -110,6 +110,7 @@ func (s *State) pruneSets() {
 		if sh.InSync.Len() >= factor {
 			sh.Stale = topology.MemberSet{}
 		}
+		sh.rankStale()
 		for _, n := range sh.MoveReplicas.Members() {
 			if !s.isNotDown(n) {
 				s.loseMoveReplica(sh, n)

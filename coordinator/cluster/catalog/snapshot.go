@@ -52,7 +52,10 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		DiskId: m.DiskID, LogVersion: m.LogVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced: encodeAnnounced(m.Announced), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
 		DurableOffset: m.durableOffset, BadDisk: m.BadDisk, StopPhase: uint32(m.Stop), LostTailAt: m.lostTailAt,
-		Forced: m.forced,
+		Forced: m.forced, Committed: m.committed,
+	}
+	if m.resumedFrom != (LogPosition{}) {
+		e.ResumedFrom = EncodePositions([]LogPosition{m.resumedFrom})[0]
 	}
 	for _, replica := range m.InSync {
 		e.InSync = append(e.InSync,
@@ -97,7 +100,9 @@ func (s *State) Restore(data []byte) error {
 		m.setState(v.GetDown(), v.GetSince(), 0)
 		m.livenessEpoch, m.IncarnationID, m.LogVersion =
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
-		m.RollbackTo, m.lostTailAt = v.GetRollbackTo(), v.GetLostTailAt()
+		m.RollbackTo, m.lostTailAt, m.committed = v.GetRollbackTo(), v.GetLostTailAt(), v.GetCommitted()
+		from := v.GetResumedFrom()
+		m.resumedFrom = LogPosition{topology.IncarnationID(from.GetIncarnationId()), from.GetPosition()}
 		m.BadDisk, m.Stop, m.forced = v.GetBadDisk(), topology.StopPhase(v.GetStopPhase()), v.GetForced()
 		if m.InSync, ok = decodeReplicas(v.GetInSync()); !ok {
 			return errors.New("restore catalog: invalid replica set")
@@ -167,6 +172,7 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 			InSync:           encodeMemberSet(sh.InSync),
 			Inherited:        encodeMemberSet(sh.Inherited),
 			Stale:            encodeMemberSet(sh.Stale),
+			StaleVersions:    sh.encodeStaleVersions(),
 			Unlinked:         encodeMemberSet(sh.Unlinked),
 			Wanted:           encodeMemberSet(sh.Wanted),
 			MoveReplicas:     encodeMemberSet(sh.MoveReplicas),
@@ -177,13 +183,14 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 
 func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 	for _, v := range e {
-		if !isMemberSet(v.GetInSync()) || !isMemberSet(v.GetInherited()) || !isMemberSet(v.GetStale()) ||
+		copies, ok := decodeStaleCopies(v)
+		if !ok || !isMemberSet(v.GetInSync()) || !isMemberSet(v.GetInherited()) || !isMemberSet(v.GetStale()) ||
 			!isMemberSet(v.GetUnlinked()) || !isMemberSet(v.GetWanted()) || !isMemberSet(v.GetMoveReplicas()) ||
 			v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
 			max(v.GetPromotedFrom(), v.GetBaseLog()) > topology.MaxIncarnationID || v.GetOriginKind() > math.MaxUint8 {
 			return nil, errors.New("restore catalog: invalid shard")
 		}
-		shards = append(shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
+		shards = append(shards, shard{keys: v.GetKeys(), staleCopies: copies, Assignment: topology.Assignment{
 			Primary: topology.MemberNumber(v.GetPrimary()), Epoch: v.GetEpoch(),
 			MoveTarget: topology.MemberNumber(v.GetMoveTarget()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetSourceMove(),

@@ -8,8 +8,8 @@ import (
 )
 
 // A stale member lacks acknowledged writes, so it is never promoted while the primary's data may still return. It is
-// promoted only when the shard would otherwise restart empty: the primary returns without the shard, or an operator
-// removes the primary. A member that has only lost its tail also replaces a primary whose store is damaged.
+// promoted only if the primary returns without the shard or is removed, or if the primary's store is damaged and has an
+// older copy. A member that has only lost its tail replaces a damaged store in any case, because that may have gaps.
 //
 // Invariant S4: no shard restarts empty while the catalog lists a copy of it on a running member.
 
@@ -29,7 +29,7 @@ func (s *State) recordShardLosses(losses *shardLosses) {
 }
 
 // lastCopyHolder returns the best running member other than the primary that has a copy of sh, or nil if there is none.
-// That is a member of the set, or else the stale member that left the set last.
+// That is a member of the set, or else the stale member with the newest copy.
 func (s *State) lastCopyHolder(sh *shard) *Member {
 	for _, n := range append(sh.Replicas().Members(), sh.Stale.Members()...) {
 		if holder := s.ByNumber(n); s.isRunning(holder) {
@@ -49,6 +49,11 @@ func (s *State) useLastCopy(sh *shard, fallback *Member, losses *shardLosses) {
 		sh.resetEmpty(&losses.emptied)
 		return
 	}
+	s.promoteCopy(sh, holder, losses)
+}
+
+// promoteCopy makes a shard continue from whichever copy holder has. The caller must have raised the epoch.
+func (s *State) promoteCopy(sh *shard, holder *Member, losses *shardLosses) {
 	sh.Origin = topology.Origin{
 		Kind: topology.OriginStaleReplica, From: s.ByNumber(sh.Primary).IncarnationID, Base: sh.Origin.Base,
 	}
@@ -67,34 +72,51 @@ func (s *State) changePrimary(sh *shard, promoted *Member, holders topology.Memb
 }
 
 // verifyStale keeps m, whose next incarnation is joining with the entry e, as a stale member of only those shards of
-// which its store has a copy. A damaged store goes to the end of the lists, because its copies may be of any age.
+// which its store has a copy. It ranks those copies by the versions in e.
 func (s *State) verifyStale(m *Member, e *troupev1.CatalogJoin) {
-	copies, damaged := s.storedCopies(e), m.StoreCondition(e) == topology.StoreDamaged
+	versions := s.storedVersions(e)
 	for i := range s.shards {
 		switch sh := &s.shards[i]; {
 		case !sh.Stale.Contains(m.Number):
-		case !m.keepsStore(e) || !copies[i]:
+		case !m.keepsStore(e) || !versions[i].exists():
 			sh.forget(m.Number)
-		case damaged:
-			sh.Stale = sh.Stale.Without(m.Number).With(m.Number)
+		default:
+			sh.rankStale(staleCopy{m.Number, versions[i]})
 		}
 	}
 }
 
-// storedCopies returns the shards of which the join entry e lists a version that could serve as a stale copy. The data
-// of a move counts only in a replica, and only if that move has committed.
-func (s *State) storedCopies(e *troupev1.CatalogJoin) map[int]bool {
-	copies := map[int]bool{}
-	for _, stored := range e.GetStoredShards() {
-		copies[int(stored.GetShard())] = stored.GetEpoch() != 0
+// returningStore is what the store of a joining primary has of that primary's shards.
+type returningStore struct {
+	join    *troupev1.CatalogJoin
+	present map[int]bool // see matchingShards
+	// damaged is set if the store is the member's own, but is damaged. Its shards then rank like stale copies, by the
+	// versions in salvaged.
+	damaged  bool
+	salvaged map[int]copyVersion
+}
+
+func (s *State) returningStore(m *Member, e *troupev1.CatalogJoin) returningStore {
+	store := returningStore{join: e, present: matchingShards(s.shards, e.GetStoredShards())}
+	if m.keepsStore(e) && m.StoreCondition(e) == topology.StoreDamaged {
+		store.damaged, store.salvaged = true, s.storedVersions(e)
 	}
-	for _, c := range e.GetCopies() {
-		if i := int(c.GetShard()); i < len(s.shards) &&
-			(c.GetEpoch() != 0 || s.shards[i].Matches(topology.StoredShard{Shard: i, MoveID: c.GetMove()})) {
-			copies[i] = true
+	return store
+}
+
+// canContinue reports whether the store has sh, which is shard i, from its primary's tenure or from the start of that.
+func (r *returningStore) canContinue(i int, sh *shard) bool {
+	return r.present[i] || sh.startsFromCopy(i, r.join)
+}
+
+// newerStaleMember returns the running stale member with the newest copy of sh, if that beats the given version.
+func (s *State) newerStaleMember(sh *shard, than copyVersion) *Member {
+	for _, n := range sh.Stale.Members() {
+		if m := s.ByNumber(n); s.isRunning(m) && sh.staleVersion(n).compare(than) > 0 {
+			return m
 		}
 	}
-	return copies
+	return nil
 }
 
 // holdsLostWrites reports whether the join entry e lists a shard that has lost data since it was stored. That store may

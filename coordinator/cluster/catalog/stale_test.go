@@ -105,8 +105,9 @@ func TestFailedOverPrimaryStaysStale(t *testing.T) {
 		stored    []topology.StoredShard
 		want      topology.MemberSet
 	}{
-		"intact store":    {topology.StoreIntact, []topology.StoredShard{{Epoch: 1}}, topology.MemberSet{1, 3}},
-		"lost tail":       {topology.StoreLostTail, []topology.StoredShard{{Epoch: 1}}, topology.MemberSet{1, 3}},
+		// The replica that did not report has every committed write, so no copy from that epoch is better.
+		"intact store":    {topology.StoreIntact, []topology.StoredShard{{Epoch: 1}}, topology.MemberSet{3, 1}},
+		"lost tail":       {topology.StoreLostTail, []topology.StoredShard{{Epoch: 1}}, topology.MemberSet{3, 1}},
 		"damaged store":   {topology.StoreDamaged, []topology.StoredShard{{Epoch: 1}}, topology.MemberSet{3, 1}},
 		"without a copy":  {topology.StoreIntact, nil, topology.MemberSet{3}},
 		"unfinished move": {topology.StoreIntact, []topology.StoredShard{{MoveID: 1}}, topology.MemberSet{3}},

@@ -15,17 +15,20 @@ type Member struct {
 	RaftID uint64
 	// Leaving is set if the member was asked to leave. It remains set while the member is down.
 	Leaving          bool
-	forced           bool     // an operator has ordered the member to leave even if its shards do not fit elsewhere
-	livenessEpoch    uint64   // the epoch at which the member last went down or came up
-	pastIncarnations []uint64 // oldest first
-	durableOffset    uint64   // the member's journal was once durable up to this offset
-	lostTailAt       uint64   // see lostTailAfterJoin
+	forced           bool        // an operator has ordered the member to leave even if its shards do not fit elsewhere
+	livenessEpoch    uint64      // the epoch at which the member last went down or came up
+	pastIncarnations []uint64    // oldest first
+	durableOffset    uint64      // the member's journal was once durable up to this offset
+	lostTailAt       uint64      // see lostTailAfterJoin
+	committed        uint64      // the disk of a replica has shown that the member's log is committed this far
+	resumedFrom      LogPosition // see resumedFromAfterJoin
 }
 
 // shard is a shard's assignment and its last known key count.
 type shard struct {
 	topology.Assignment
-	keys int64
+	keys        int64
+	staleCopies staleCopies
 }
 
 // State is the catalog's replicated state. It starts empty, and is changed by Apply, Restore and Recover. All of its

@@ -15,6 +15,8 @@ func (m *Member) StoreCondition(e *troupev1.CatalogJoin) topology.StoreCondition
 		return topology.StoreDamaged
 	case e.GetMember().GetDurableOffset() < m.durableOffset:
 		return topology.StoreDamaged // The store is an older copy, or its disk has lost data that it had synced.
+	case reported == topology.StoreIntact && e.GetPosition() < max(m.committed, e.GetCommitted()):
+		return topology.StoreDamaged // A record is committed only once the primary's journal has it.
 	case reported == topology.StoreLostTail && m.RollbackTo != 0:
 		return topology.StoreIntact // Only the writes up to the recovery point still count, and those were synced.
 	}
@@ -43,6 +45,43 @@ func (s *State) recordStoreLoss(m *Member, e *troupev1.CatalogJoin) {
 			sh.LostBefore = sh.Epoch + 1 // the epoch that discardMemoryState is about to assign
 		}
 	}
+}
+
+// replicaCommit returns the highest position of a log that the store of m, which is joining with the entry e, shows to
+// be committed. An older copy of a store shows nothing, because the IDs of its logs may have been reused.
+func (m *Member) replicaCommit(e *troupev1.CatalogJoin, log topology.IncarnationID) uint64 {
+	for _, p := range e.GetReplicaCommits() {
+		if p.GetIncarnationId() == uint32(log) && m.StoreCondition(e) != topology.StoreDamaged {
+			return p.GetPosition()
+		}
+	}
+	return 0
+}
+
+// recordReplicaCommits notes how far the primaries' logs must reach according to m, which is joining with the entry e.
+// If a primary has already reopened its shards with less, it is too late to replace it, and the loss is recorded.
+func (s *State) recordReplicaCommits(m *Member, e *troupev1.CatalogJoin) {
+	for _, primary := range s.dataNodesWhere(func(other *Member) bool { return other != m }) {
+		primary.committed = max(primary.committed, m.replicaCommit(e, primary.IncarnationID))
+		from := primary.resumedFrom
+		if s.isPrevious(from.IncarnationID) && m.replicaCommit(e, from.IncarnationID) > from.Position {
+			primary.resumedFrom = LogPosition{}
+			s.recordLoss(topology.Loss{
+				Kind: topology.LossDamagedStore, At: e.GetAt(), Node: primary.Name,
+				Shards: max(s.ShardCount(primary.Number), 1), // The shards may have moved since.
+			})
+		}
+	}
+}
+
+// resumedFromAfterJoin returns the end of the last replicated log from which m has reopened its shards without a
+// reported loss, once it has joined with the entry e. Replicas that return later are compared with it.
+func (s *State) resumedFromAfterJoin(m *Member, e *troupev1.CatalogJoin) LogPosition {
+	if len(m.InSync) == 0 || s.ShardCount(m.Number) == 0 || m.RollbackTo != 0 ||
+		m.StoreCondition(e) != topology.StoreIntact {
+		return m.resumedFrom
+	}
+	return LogPosition{m.IncarnationID, e.GetPosition()}
 }
 
 // DurableOffsetsEntry returns an entry with the durable offsets that members have reported since the catalog last

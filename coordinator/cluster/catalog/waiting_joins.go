@@ -33,18 +33,24 @@ const (
 	HeldForPeers WaitReason = iota
 	// HeldForRollback means that a node has lost power, and that a rollback follows once all nodes are marked down.
 	HeldForRollback
+	// NameInUse means that a new node has the name of a member that is down, and whose disk may still be needed.
+	NameInUse
 	// LostTailAwaitsReplica, DamagedAwaitsReplica and EmptyAwaitsReplica mean that a replica that is down may have
 	// more data than the node, whose store has lost its tail or is damaged, or which has no journal.
 	LostTailAwaitsReplica
 	DamagedAwaitsReplica
 	EmptyAwaitsReplica
+	// AwaitsStaleCopy means that the best remaining copy of one of the node's shards is on a member that is down.
+	AwaitsStaleCopy
 
 	NumWaitReasons
 )
 
 // String returns the name of the reason in JSON.
 func (r WaitReason) String() string {
-	return [NumWaitReasons]string{"awaiting_peers", "awaiting_rollback", "lost_tail", "damaged", "empty"}[r]
+	return [NumWaitReasons]string{
+		"awaiting_peers", "awaiting_rollback", "name_in_use", "lost_tail", "damaged", "empty", "stale_copy",
+	}[r]
 }
 
 // AwaitsReplica reports whether the node waits for a replica of its shards, which an operator can override.
@@ -63,11 +69,12 @@ type JoinWait struct {
 
 // waitingNode is a data node that has recently asked to join, and has not been admitted.
 type waitingNode struct {
-	join              *troupev1.CatalogJoin // its latest request
-	requestedAt       int64
-	wait              *JoinWait // the response to that request, or nil if it was passed on to the catalog
-	hold, replicaWait stopwatch
-	resumed           bool // see WaitingJoins.Resume
+	join                        *troupev1.CatalogJoin // its latest request
+	requestedAt                 int64
+	wait                        *JoinWait // the response to that request, or nil if it was passed on to the catalog
+	hold, replicaWait, copyWait stopwatch
+	// resumed and resumedWithoutCopies say that an operator has ended the wait for replicas or for stale copies.
+	resumed, resumedWithoutCopies bool
 }
 
 // stopwatch measures how long a condition has been true. The zero value is stopped.
@@ -98,15 +105,44 @@ func (w *WaitingJoins) Screen(s *State, e *Entry, v View) (prerequisite *Entry, 
 	if node == nil {
 		return s.Prerequisite(e, v), nil
 	}
+	w.addCommitted(s, node.join)
 	rollback, wait := w.hold(s, node, v)
 	if wait == nil {
 		wait = w.awaitBetterStore(s, node, v)
+	}
+	if wait == nil {
+		wait = w.awaitLastCopies(s, node, v)
 	}
 	node.wait = wait
 	if wait != nil {
 		return rollback, wait
 	}
 	return s.Prerequisite(e, v), nil
+}
+
+// addCommitted adds to a join entry how far the other waiting nodes show the member's log to be committed.
+func (w *WaitingJoins) addCommitted(s *State, join *troupev1.CatalogJoin) {
+	m := s.ByID(string(join.GetMember().GetId()))
+	if m == nil {
+		return
+	}
+	for _, ref := range m.InSync {
+		replica := s.ByNumber(ref.Member)
+		join.Committed = max(join.Committed, replica.replicaCommit(w.joinOf(replica), m.IncarnationID))
+	}
+}
+
+// AwaitName notes that a new node cannot join because a member has its name. That counts as a wait if the member is
+// down with shards on its disk.
+func (w *WaitingJoins) AwaitName(s *State, join *troupev1.CatalogJoin, now int64) {
+	m := s.ByName(string(join.GetMember().GetName()))
+	if m == nil || !isDown(m) || m.DiskID == 0 || s.ShardCount(m.Number) == 0 {
+		return
+	}
+	if node := w.record(s, join, now); node != nil {
+		node.wait = s.newJoinWait(node, NameInUse, []*Member{m}, node.copyWait.elapsed(now), 0)
+		node.wait.Shards = s.ShardCount(m.Number)
+	}
 }
 
 // Waits returns the waits of the nodes that are being refused, ordered by name.

@@ -68,7 +68,7 @@ func TestHoldEndsAtOnceIfAllNodesAreWaiting(t *testing.T) {
 	l := newSilentLeader(t, s)
 	l.expect(restartEntry("b", RestartInfo{}), "awaiting_peers ac")
 	l.expect(restartEntry("c", RestartInfo{}), "awaiting_peers a")
-	l.expect(restartEntry("a", RestartInfo{}), "pass")
+	l.expect(joinOfA(s, topology.StoreIntact), "pass")
 }
 
 func TestHoldLastsUntilRollback(t *testing.T) {

@@ -18,9 +18,9 @@ const (
 	MaxProposal = 1 << 20
 	// MaxSnapshot is the maximum size of a state machine snapshot, which must fit in one message. If the state outgrows
 	// this limit, no more snapshots are taken and the log keeps growing. See Status.Oversize.
-	MaxSnapshot = 3920 << 10
-	// MaxMessage is the maximum size of a message, in bytes.
-	MaxMessage = MaxSnapshot + 128<<10
+	MaxSnapshot = 4000 << 10
+	// MaxMessage is the maximum size of a message, in bytes. It must stay below transport.MaxPayload.
+	MaxMessage = MaxSnapshot + 64<<10
 	// MaxWaiting limits the number of pending proposals and, separately, of pending reads.
 	MaxWaiting = 4096
 

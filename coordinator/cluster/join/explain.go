@@ -18,6 +18,11 @@ func Explain(w *catalog.JoinWait, flags string) string {
 	switch {
 	case w.Reason.AwaitsReplica():
 		return explainReplicaWait(w, flags)
+	case w.Reason == catalog.NameInUse:
+		return fmt.Sprintf("A node named %s is running with an empty or different --dir, so it cannot serve the "+
+			"shards of %s. Check that its volume is mounted, and restart it with the member's --dir. Only if that "+
+			"disk is permanently lost, start all other nodes and run `troupe cluster remove %s`, which says what "+
+			"would be lost.", w.Node, awaited, strings.TrimSpace(w.Node+" "+flags))
 	case w.Reason == catalog.HeldForPeers:
 		return fmt.Sprintf("No data node is up, so %s waits up to %d s for %s, to learn whether the whole cluster has "+
 			"lost power. Start the missing nodes. If they have lost power, the cluster then rolls back by about two "+
@@ -46,6 +51,11 @@ func explainReplicaWait(w *catalog.JoinWait, flags string) string {
 			"waits up to %d s (replace-after) for the replica on %s. Start %[4]s, which keeps those writes unless it "+
 			"has lost power too. After the limit, or at once with %s, %[1]s serves its own data, which loses the "+
 			"writes that it had not synced.", w.Node, shards, w.Limit/1000, awaited, resume)
+	case catalog.AwaitsStaleCopy:
+		return fmt.Sprintf("%s has returned without some of its data, so its %s cannot be served while it waits, "+
+			"without a time limit, for the best remaining copy on %s. Start %[3]s. Only if that disk is permanently "+
+			"lost, or if the nodes wait for each other, run %s, which gives up that copy and can leave shards empty.",
+			w.Node, shards, awaited, resume)
 	case catalog.EmptyAwaitsReplica:
 		cause, loss = "is not persistent and has restarted empty", "loses all keys in its "+shards
 	}

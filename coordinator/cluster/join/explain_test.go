@@ -16,6 +16,8 @@ func TestExplain(t *testing.T) {
 		catalog.LostTailAwaitsReplica: {"up to 60 s", resume, "had not synced"},
 		catalog.DamagedAwaitsReplica:  {"without a time limit", resume, "every write that its own disk lacks"},
 		catalog.EmptyAwaitsReplica:    {"without a time limit", resume, "all keys in its 5 shards"},
+		catalog.AwaitsStaleCopy:       {"without a time limit", resume, "can leave shards empty"},
+		catalog.NameInUse:             {"volume is mounted", "`troupe cluster remove a --host h --port 7`"},
 	} {
 		text := Explain(&catalog.JoinWait{
 			Node: "a", Shards: 5, Reason: catalog.WaitReason(reason), For: strings.Fields("b c d e f"), Limit: 60_000,

@@ -76,12 +76,13 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	copies := &s.restored.Copies
-	var logs []catalog.LogPosition
+	var logs, commits []catalog.LogPosition
 	for _, log := range slices.Sorted(maps.Keys(copies.Replicas)) {
 		logs = append(logs, catalog.LogPosition{IncarnationID: log, Position: copies.Replicas[log].Stored})
+		commits = append(commits, catalog.LogPosition{IncarnationID: log, Position: copies.Replicas[log].Committed})
 	}
 	return catalog.RestartInfo{
-		ReplicaLogs: logs, Copies: copies.Versions(),
+		ReplicaLogs: logs, ReplicaCommits: commits, Copies: copies.Versions(), Position: s.log.Last(),
 		Condition: s.store.Condition(), DurableOffset: s.store.DurableOffset(), RolledBackTo: s.rolledBackTo,
 	}
 }

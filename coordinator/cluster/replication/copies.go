@@ -90,6 +90,17 @@ func (t *copyTable) put(shard int, c replay.Shard) {
 	t.notify()
 }
 
+// hasOrExpects reports whether a copy of a shard is in the table or has been announced.
+func (t *copyTable) hasOrExpects(shard int) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, found := t.copies[shard]
+	for id := range t.expected { // iteration order does not matter
+		found = found || id.shard == shard
+	}
+	return found
+}
+
 // discardBefore frees a shard's copy if it is from before the given epoch.
 func (t *copyTable) discardBefore(shard int, epoch uint64) {
 	t.mu.Lock()

@@ -144,6 +144,8 @@ func (r *localReplica) notifyLinkActivity() {
 func (r *localReplica) fail(err error) {
 	if r.failure.CompareAndSwap(nil, &err) && !r.closed {
 		r.writeUnusable()
+		r.mgr.hadFailure.Store(true)
+		r.mgr.auditedEpoch.Store(0)
 	}
 	r.disconnect()
 }

@@ -29,6 +29,7 @@ import (
 type Catalog interface {
 	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) (epoch uint64, err error)
 	DropReplica(ctx context.Context, at topology.Replica, o cluster.DropOptions) (epoch uint64, err error)
+	ForgetCopies(ctx context.Context, topo *topology.Topology, shards []int) error
 	Switchover(
 		ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
 	) (epoch uint64, err error)
@@ -74,6 +75,9 @@ type Manager struct {
 	counters  counters
 	backlog   backlog
 	copies    *copyTable
+	// hadFailure is set once a local replica has become unusable, and auditing while unlistLostCopies runs.
+	hadFailure, auditing atomic.Bool
+	auditedEpoch         atomic.Uint64 // the last topology that unlistLostCopies has checked since a failure, or 0
 	// servesClients is set if the node has run commands between the last two ticks.
 	servesClients atomic.Bool
 	// incoming and outgoing limit the full syncs that the node receives and sends.
@@ -283,6 +287,9 @@ func (mgr *Manager) Expire() {
 	defer mgr.mu.Unlock()
 	if topo := mgr.applied; topo != nil && topo.LocalMember() != nil {
 		mgr.prune(topo)
+		if mgr.hadFailure.Load() && mgr.auditedEpoch.Load() != topo.Epoch && mgr.auditing.CompareAndSwap(false, true) {
+			mgr.wg.Go(func() { mgr.unlistLostCopies(topo) })
+		}
 	}
 }
 

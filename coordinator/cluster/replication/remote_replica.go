@@ -385,7 +385,7 @@ func (r *remoteReplica) drop(a primary.Drop) {
 			"reason", cause)
 	}
 	r.start(func() event {
-		o.Partitioned = !o.Idle && mgr.opts.Partitioned()
+		o.Partitioned, o.Committed = !o.Idle && mgr.opts.Partitioned(), mgr.opts.Log.Committed()
 		epoch, err := mgr.opts.Catalog.DropReplica(mgr.ctx, r.id, o)
 		if err != nil {
 			mgr.opts.Logger.Debug("cannot remove replica from in-sync set yet", "replica", r.member.Name, "error", err)

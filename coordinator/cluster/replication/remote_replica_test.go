@@ -70,6 +70,18 @@ func (p *pair) AddReplica(_ context.Context, id topology.Replica, synced []topol
 	}), nil
 }
 
+// ForgetCopies implements Catalog.
+func (p *pair) ForgetCopies(_ context.Context, from *topology.Topology, shards []int) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.changeLocked(func(topo *topology.Topology) {
+		for _, i := range shards {
+			topo.Assignments[i].Stale = topo.Assignments[i].Stale.Without(from.Self)
+		}
+	})
+	return nil
+}
+
 // DropReplica implements Catalog.
 func (p *pair) DropReplica(_ context.Context, _ topology.Replica, o cluster.DropOptions) (uint64, error) {
 	p.forgotten.Store(o.Forget)

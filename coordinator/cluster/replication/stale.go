@@ -62,3 +62,48 @@ func (mgr *Manager) collectStale(topo *topology.Topology, shards []int) {
 		}
 	}
 }
+
+// unlistLostCopies removes this node from the stale members of the shards of which it has no usable copy, so that it is
+// not promoted in place of a member that has one. topo must have been applied.
+func (mgr *Manager) unlistLostCopies(topo *topology.Topology) {
+	defer mgr.auditing.Store(false)
+	mgr.auditedEpoch.Store(topo.Epoch)
+	if lost := mgr.lostCopies(topo); len(lost) > 0 && mgr.opts.Catalog.ForgetCopies(mgr.ctx, topo, lost) != nil {
+		mgr.auditedEpoch.Store(0)
+	}
+}
+
+// lostCopies returns the shards for which topo lists this node as a stale member, although it certainly has no copy.
+func (mgr *Manager) lostCopies(topo *topology.Topology) (lost []int) {
+	// The table is read first, because a copy that is taken from it is in a replica once that replica is idle.
+	transferred := mgr.copies.watchTransfers()
+	for n := range topo.Assignments {
+		if topo.Assignments[n].Stale.Contains(topo.Self) && !mgr.copies.hasOrExpects(n) {
+			lost = append(lost, n)
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	held := map[int]bool{}
+	for _, r := range mgr.localReplicas() {
+		open := r.whenIdle(func() {
+			if r.failure.Load() != nil {
+				return
+			}
+			for _, stored := range r.mirror.StoredShards() {
+				held[stored.Shard] = true
+			}
+			for _, n := range r.mirror.Arriving() {
+				held[n] = true
+			}
+		})
+		if !open {
+			<-r.done // The replica releases its shards as it finishes.
+		}
+	}
+	if mgr.ctx.Err() != nil { // A stopping node frees its replicas, but its journal keeps them.
+		return nil
+	}
+	return slices.DeleteFunc(lost, func(n int) bool { return held[n] || transferred(n) })
+}

@@ -97,3 +97,29 @@ func TestFullNodeLeavesStaleLists(t *testing.T) {
 	p.primary.ApplyTopology(&topo)
 	p.workUntil("the replica to be forgotten", p.forgotten.Load)
 }
+
+func TestOnlyUnusableStaleCopyIsUnlisted(t *testing.T) {
+	p := newPair(t, 2)
+	p.replica.opts.Catalog = p
+	p.primary.ApplyTopology(p.topo.Load())
+	p.workUntil("the replica to be in sync", p.synced)
+	p.primary.CloseLinks()
+	p.change(func(topo *topology.Topology) {
+		topo.Members[0].InSync = nil
+		for i := range topo.Assignments {
+			a := &topo.Assignments[i]
+			a.InSync, a.Wanted, a.Stale = topology.MemberSet{1}, topology.MemberSet{}, topology.MemberSet{2}
+		}
+	})
+	own := *p.topo.Load()
+	own.Self = 2
+	if lost := p.replica.lostCopies(&own); len(lost) > 0 {
+		t.Fatalf("the usable copies of the shards %v count as lost", lost)
+	}
+	r := p.replica.findLocal(1)
+	r.whenIdle(func() { r.fail(errNoCopy) })
+	p.workUntil("the copies to be unlisted", func() bool {
+		p.replica.Expire()
+		return !p.topo.Load().HasStaleCopy(1, 2)
+	})
+}

@@ -63,6 +63,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_PlacementMode
 	//	*CatalogEntry_Quarantine
 	//	*CatalogEntry_DurableOffsets
+	//	*CatalogEntry_ForgetCopies
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -416,6 +417,15 @@ func (x *CatalogEntry) GetDurableOffsets() *CatalogDurableOffsets {
 	return nil
 }
 
+func (x *CatalogEntry) GetForgetCopies() *CatalogForgetCopies {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_ForgetCopies); ok {
+			return x.ForgetCopies
+		}
+	}
+	return nil
+}
+
 type isCatalogEntry_Change interface {
 	isCatalogEntry_Change()
 }
@@ -552,6 +562,10 @@ type CatalogEntry_DurableOffsets struct {
 	DurableOffsets *CatalogDurableOffsets `protobuf:"bytes,42,opt,name=durable_offsets,json=durableOffsets,proto3,oneof"`
 }
 
+type CatalogEntry_ForgetCopies struct {
+	ForgetCopies *CatalogForgetCopies `protobuf:"bytes,43,opt,name=forget_copies,json=forgetCopies,proto3,oneof"`
+}
+
 func (*CatalogEntry_Bootstrap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Lead) isCatalogEntry_Change() {}
@@ -617,6 +631,8 @@ func (*CatalogEntry_PlacementMode) isCatalogEntry_Change() {}
 func (*CatalogEntry_Quarantine) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_DurableOffsets) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_ForgetCopies) isCatalogEntry_Change() {}
 
 // CatalogIdentity identifies a request across all attempts to propose it.
 type CatalogIdentity struct {
@@ -977,8 +993,14 @@ type CatalogJoin struct {
 	// The numbers of the members that the join need not wait for, although they are down and may have better replicas of
 	// its shards. The leader sets it.
 	SkippedReplicas []uint32 `protobuf:"varint,53,rep,packed,name=skipped_replicas,json=skippedReplicas,proto3" json:"skipped_replicas,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The position at which the member's own log ends.
+	Position uint64 `protobuf:"varint,54,opt,name=position,proto3" json:"position,omitempty"`
+	// For each of replica_logs, the highest position that the member's disk shows to be committed.
+	ReplicaCommits []*CatalogPosition `protobuf:"bytes,55,rep,name=replica_commits,json=replicaCommits,proto3" json:"replica_commits,omitempty"`
+	// The highest position of the member's own log that another waiting node shows to be committed. The leader sets it.
+	Committed     uint64 `protobuf:"varint,56,opt,name=committed,proto3" json:"committed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogJoin) Reset() {
@@ -1102,6 +1124,89 @@ func (x *CatalogJoin) GetSkippedReplicas() []uint32 {
 	return nil
 }
 
+func (x *CatalogJoin) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *CatalogJoin) GetReplicaCommits() []*CatalogPosition {
+	if x != nil {
+		return x.ReplicaCommits
+	}
+	return nil
+}
+
+func (x *CatalogJoin) GetCommitted() uint64 {
+	if x != nil {
+		return x.Committed
+	}
+	return 0
+}
+
+// CatalogForgetCopies removes a member from the stale members of shards, because its copies have become unusable.
+type CatalogForgetCopies struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Member uint32                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
+	Shards []uint32               `protobuf:"varint,2,rep,packed,name=shards,proto3" json:"shards,omitempty"`
+	// The catalog epoch at which the member had no copies. The entry is refused at any other.
+	Epoch         uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogForgetCopies) Reset() {
+	*x = CatalogForgetCopies{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogForgetCopies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogForgetCopies) ProtoMessage() {}
+
+func (x *CatalogForgetCopies) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogForgetCopies.ProtoReflect.Descriptor instead.
+func (*CatalogForgetCopies) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *CatalogForgetCopies) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *CatalogForgetCopies) GetShards() []uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+func (x *CatalogForgetCopies) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
 // CatalogRecoveryPoint is a consistent cut through the logs of all nodes that is durable on every disk.
 type CatalogRecoveryPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1120,7 +1225,7 @@ type CatalogRecoveryPoint struct {
 
 func (x *CatalogRecoveryPoint) Reset() {
 	*x = CatalogRecoveryPoint{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1132,7 +1237,7 @@ func (x *CatalogRecoveryPoint) String() string {
 func (*CatalogRecoveryPoint) ProtoMessage() {}
 
 func (x *CatalogRecoveryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1145,7 +1250,7 @@ func (x *CatalogRecoveryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRecoveryPoint.ProtoReflect.Descriptor instead.
 func (*CatalogRecoveryPoint) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CatalogRecoveryPoint) GetNumber() uint64 {
@@ -1187,7 +1292,7 @@ type CatalogPosition struct {
 
 func (x *CatalogPosition) Reset() {
 	*x = CatalogPosition{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1304,7 @@ func (x *CatalogPosition) String() string {
 func (*CatalogPosition) ProtoMessage() {}
 
 func (x *CatalogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1317,7 @@ func (x *CatalogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPosition.ProtoReflect.Descriptor instead.
 func (*CatalogPosition) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CatalogPosition) GetIncarnationId() uint32 {
@@ -1241,7 +1346,7 @@ type CatalogDurableOffsets struct {
 
 func (x *CatalogDurableOffsets) Reset() {
 	*x = CatalogDurableOffsets{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1358,7 @@ func (x *CatalogDurableOffsets) String() string {
 func (*CatalogDurableOffsets) ProtoMessage() {}
 
 func (x *CatalogDurableOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1371,7 @@ func (x *CatalogDurableOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogDurableOffsets.ProtoReflect.Descriptor instead.
 func (*CatalogDurableOffsets) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CatalogDurableOffsets) GetOffsets() []*CatalogPosition {
@@ -1287,7 +1392,7 @@ type CatalogRollback struct {
 
 func (x *CatalogRollback) Reset() {
 	*x = CatalogRollback{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1404,7 @@ func (x *CatalogRollback) String() string {
 func (*CatalogRollback) ProtoMessage() {}
 
 func (x *CatalogRollback) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1417,7 @@ func (x *CatalogRollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRollback.ProtoReflect.Descriptor instead.
 func (*CatalogRollback) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CatalogRollback) GetRecoveryPoint() uint64 {
@@ -1329,14 +1434,16 @@ type CatalogStoredShard struct {
 	// The last shard epoch under which the data was served.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// If epoch is 0, the ID of the move that delivered the data.
-	Move          uint64 `protobuf:"varint,3,opt,name=move,proto3" json:"move,omitempty"`
+	Move uint64 `protobuf:"varint,3,opt,name=move,proto3" json:"move,omitempty"`
+	// The position in the log of that epoch's primary at which the data ends. It is set only in CatalogJoin.copies.
+	Position      uint64 `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogStoredShard) Reset() {
 	*x = CatalogStoredShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1348,7 +1455,7 @@ func (x *CatalogStoredShard) String() string {
 func (*CatalogStoredShard) ProtoMessage() {}
 
 func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1361,7 +1468,7 @@ func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStoredShard.ProtoReflect.Descriptor instead.
 func (*CatalogStoredShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CatalogStoredShard) GetShard() uint32 {
@@ -1385,6 +1492,13 @@ func (x *CatalogStoredShard) GetMove() uint64 {
 	return 0
 }
 
+func (x *CatalogStoredShard) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
 // CatalogDown declares a member down because its lease has expired.
 type CatalogDown struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1401,7 +1515,7 @@ type CatalogDown struct {
 
 func (x *CatalogDown) Reset() {
 	*x = CatalogDown{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1527,7 @@ func (x *CatalogDown) String() string {
 func (*CatalogDown) ProtoMessage() {}
 
 func (x *CatalogDown) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1540,7 @@ func (x *CatalogDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogDown.ProtoReflect.Descriptor instead.
 func (*CatalogDown) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CatalogDown) GetId() []byte {
@@ -1486,7 +1600,7 @@ type CatalogUp struct {
 
 func (x *CatalogUp) Reset() {
 	*x = CatalogUp{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1498,7 +1612,7 @@ func (x *CatalogUp) String() string {
 func (*CatalogUp) ProtoMessage() {}
 
 func (x *CatalogUp) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1511,7 +1625,7 @@ func (x *CatalogUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogUp.ProtoReflect.Descriptor instead.
 func (*CatalogUp) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CatalogUp) GetId() []byte {
@@ -1564,7 +1678,7 @@ type CatalogLeaving struct {
 
 func (x *CatalogLeaving) Reset() {
 	*x = CatalogLeaving{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1690,7 @@ func (x *CatalogLeaving) String() string {
 func (*CatalogLeaving) ProtoMessage() {}
 
 func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1703,7 @@ func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeaving.ProtoReflect.Descriptor instead.
 func (*CatalogLeaving) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CatalogLeaving) GetId() []byte {
@@ -1631,7 +1745,7 @@ type CatalogStay struct {
 
 func (x *CatalogStay) Reset() {
 	*x = CatalogStay{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1757,7 @@ func (x *CatalogStay) String() string {
 func (*CatalogStay) ProtoMessage() {}
 
 func (x *CatalogStay) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1770,7 @@ func (x *CatalogStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStay.ProtoReflect.Descriptor instead.
 func (*CatalogStay) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CatalogStay) GetId() []byte {
@@ -1683,7 +1797,7 @@ type CatalogLeft struct {
 
 func (x *CatalogLeft) Reset() {
 	*x = CatalogLeft{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1809,7 @@ func (x *CatalogLeft) String() string {
 func (*CatalogLeft) ProtoMessage() {}
 
 func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1822,7 @@ func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeft.ProtoReflect.Descriptor instead.
 func (*CatalogLeft) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CatalogLeft) GetId() []byte {
@@ -1731,7 +1845,7 @@ type CatalogRemove struct {
 
 func (x *CatalogRemove) Reset() {
 	*x = CatalogRemove{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1857,7 @@ func (x *CatalogRemove) String() string {
 func (*CatalogRemove) ProtoMessage() {}
 
 func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1870,7 @@ func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRemove.ProtoReflect.Descriptor instead.
 func (*CatalogRemove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CatalogRemove) GetId() []byte {
@@ -1807,7 +1921,7 @@ type CatalogMoveBegin struct {
 
 func (x *CatalogMoveBegin) Reset() {
 	*x = CatalogMoveBegin{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1819,7 +1933,7 @@ func (x *CatalogMoveBegin) String() string {
 func (*CatalogMoveBegin) ProtoMessage() {}
 
 func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1832,7 +1946,7 @@ func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveBegin.ProtoReflect.Descriptor instead.
 func (*CatalogMoveBegin) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CatalogMoveBegin) GetShard() uint32 {
@@ -1888,7 +2002,7 @@ type CatalogMoveCommit struct {
 
 func (x *CatalogMoveCommit) Reset() {
 	*x = CatalogMoveCommit{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +2014,7 @@ func (x *CatalogMoveCommit) String() string {
 func (*CatalogMoveCommit) ProtoMessage() {}
 
 func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2027,7 @@ func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveCommit.ProtoReflect.Descriptor instead.
 func (*CatalogMoveCommit) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CatalogMoveCommit) GetShard() uint32 {
@@ -1941,7 +2055,7 @@ type CatalogMoveAbort struct {
 
 func (x *CatalogMoveAbort) Reset() {
 	*x = CatalogMoveAbort{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1953,7 +2067,7 @@ func (x *CatalogMoveAbort) String() string {
 func (*CatalogMoveAbort) ProtoMessage() {}
 
 func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1966,7 +2080,7 @@ func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveAbort.ProtoReflect.Descriptor instead.
 func (*CatalogMoveAbort) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CatalogMoveAbort) GetShard() uint32 {
@@ -1995,7 +2109,7 @@ type CatalogSettings struct {
 
 func (x *CatalogSettings) Reset() {
 	*x = CatalogSettings{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2121,7 @@ func (x *CatalogSettings) String() string {
 func (*CatalogSettings) ProtoMessage() {}
 
 func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2134,7 @@ func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettings.ProtoReflect.Descriptor instead.
 func (*CatalogSettings) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CatalogSettings) GetSettings() []*CatalogSetting {
@@ -2049,7 +2163,7 @@ type CatalogSettingsSwap struct {
 
 func (x *CatalogSettingsSwap) Reset() {
 	*x = CatalogSettingsSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2175,7 @@ func (x *CatalogSettingsSwap) String() string {
 func (*CatalogSettingsSwap) ProtoMessage() {}
 
 func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2188,7 @@ func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettingsSwap.ProtoReflect.Descriptor instead.
 func (*CatalogSettingsSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CatalogSettingsSwap) GetClaims() []*CatalogSetting {
@@ -2101,7 +2215,7 @@ type CatalogSetting struct {
 
 func (x *CatalogSetting) Reset() {
 	*x = CatalogSetting{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2227,7 @@ func (x *CatalogSetting) String() string {
 func (*CatalogSetting) ProtoMessage() {}
 
 func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2240,7 @@ func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSetting.ProtoReflect.Descriptor instead.
 func (*CatalogSetting) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CatalogSetting) GetName() []byte {
@@ -2152,7 +2266,7 @@ type CatalogScriptLoad struct {
 
 func (x *CatalogScriptLoad) Reset() {
 	*x = CatalogScriptLoad{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2278,7 @@ func (x *CatalogScriptLoad) String() string {
 func (*CatalogScriptLoad) ProtoMessage() {}
 
 func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2291,7 @@ func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptLoad.ProtoReflect.Descriptor instead.
 func (*CatalogScriptLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CatalogScriptLoad) GetBody() []byte {
@@ -2195,7 +2309,7 @@ type CatalogScriptFlush struct {
 
 func (x *CatalogScriptFlush) Reset() {
 	*x = CatalogScriptFlush{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2321,7 @@ func (x *CatalogScriptFlush) String() string {
 func (*CatalogScriptFlush) ProtoMessage() {}
 
 func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2334,7 @@ func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptFlush.ProtoReflect.Descriptor instead.
 func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 // CatalogFunctionSwap replaces all function libraries if they are still at the given version.
@@ -2235,7 +2349,7 @@ type CatalogFunctionSwap struct {
 
 func (x *CatalogFunctionSwap) Reset() {
 	*x = CatalogFunctionSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2361,7 @@ func (x *CatalogFunctionSwap) String() string {
 func (*CatalogFunctionSwap) ProtoMessage() {}
 
 func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2374,7 @@ func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
 func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CatalogFunctionSwap) GetVersion() uint64 {
@@ -2289,7 +2403,7 @@ type CatalogFunctions struct {
 
 func (x *CatalogFunctions) Reset() {
 	*x = CatalogFunctions{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2415,7 @@ func (x *CatalogFunctions) String() string {
 func (*CatalogFunctions) ProtoMessage() {}
 
 func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2428,7 @@ func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
 func (*CatalogFunctions) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CatalogFunctions) GetVersion() uint64 {
@@ -2343,7 +2457,7 @@ type CatalogLibrary struct {
 
 func (x *CatalogLibrary) Reset() {
 	*x = CatalogLibrary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2355,7 +2469,7 @@ func (x *CatalogLibrary) String() string {
 func (*CatalogLibrary) ProtoMessage() {}
 
 func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,7 +2482,7 @@ func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
 func (*CatalogLibrary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogLibrary) GetName() []byte {
@@ -2404,7 +2518,7 @@ type CatalogFunction struct {
 
 func (x *CatalogFunction) Reset() {
 	*x = CatalogFunction{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2530,7 @@ func (x *CatalogFunction) String() string {
 func (*CatalogFunction) ProtoMessage() {}
 
 func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2543,7 @@ func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
 func (*CatalogFunction) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogFunction) GetName() []byte {
@@ -2470,7 +2584,7 @@ type CatalogPlacementMode struct {
 
 func (x *CatalogPlacementMode) Reset() {
 	*x = CatalogPlacementMode{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2596,7 @@ func (x *CatalogPlacementMode) String() string {
 func (*CatalogPlacementMode) ProtoMessage() {}
 
 func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2609,7 @@ func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacementMode.ProtoReflect.Descriptor instead.
 func (*CatalogPlacementMode) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogPlacementMode) GetMode() uint32 {
@@ -2522,7 +2636,7 @@ type CatalogQuarantine struct {
 
 func (x *CatalogQuarantine) Reset() {
 	*x = CatalogQuarantine{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2534,7 +2648,7 @@ func (x *CatalogQuarantine) String() string {
 func (*CatalogQuarantine) ProtoMessage() {}
 
 func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2547,7 +2661,7 @@ func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogQuarantine.ProtoReflect.Descriptor instead.
 func (*CatalogQuarantine) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogQuarantine) GetMember() uint32 {
@@ -2595,7 +2709,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2721,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2734,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -2641,7 +2755,7 @@ type CatalogIncarnation struct {
 
 func (x *CatalogIncarnation) Reset() {
 	*x = CatalogIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2767,7 @@ func (x *CatalogIncarnation) String() string {
 func (*CatalogIncarnation) ProtoMessage() {}
 
 func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2780,7 @@ func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogIncarnation) GetId() []byte {
@@ -2693,7 +2807,7 @@ type CatalogPlaceReplicas struct {
 
 func (x *CatalogPlaceReplicas) Reset() {
 	*x = CatalogPlaceReplicas{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +2819,7 @@ func (x *CatalogPlaceReplicas) String() string {
 func (*CatalogPlaceReplicas) ProtoMessage() {}
 
 func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +2832,7 @@ func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlaceReplicas.ProtoReflect.Descriptor instead.
 func (*CatalogPlaceReplicas) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogPlaceReplicas) GetPlacements() []*CatalogPlacement {
@@ -2741,7 +2855,7 @@ type CatalogPlacement struct {
 
 func (x *CatalogPlacement) Reset() {
 	*x = CatalogPlacement{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2867,7 @@ func (x *CatalogPlacement) String() string {
 func (*CatalogPlacement) ProtoMessage() {}
 
 func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2880,7 @@ func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacement.ProtoReflect.Descriptor instead.
 func (*CatalogPlacement) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogPlacement) GetShard() uint32 {
@@ -2806,7 +2920,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2818,7 +2932,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2831,7 +2945,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -2876,14 +2990,16 @@ type CatalogReplicaDrop struct {
 	// The replica keeps its data, so it can be promoted as a last resort if the primary's data is lost.
 	Retained bool `protobuf:"varint,5,opt,name=retained,proto3" json:"retained,omitempty"`
 	// The primary believes that no shard needs the replica. The entry is refused if that is no longer true.
-	Idle          bool `protobuf:"varint,6,opt,name=idle,proto3" json:"idle,omitempty"`
+	Idle bool `protobuf:"varint,6,opt,name=idle,proto3" json:"idle,omitempty"`
+	// A committed position of the primary's log, which the replica has therefore stored.
+	Committed     uint64 `protobuf:"varint,7,opt,name=committed,proto3" json:"committed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2895,7 +3011,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2908,7 +3024,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -2953,6 +3069,13 @@ func (x *CatalogReplicaDrop) GetIdle() bool {
 	return false
 }
 
+func (x *CatalogReplicaDrop) GetCommitted() uint64 {
+	if x != nil {
+		return x.Committed
+	}
+	return 0
+}
+
 // CatalogFailover is the entry of a failover. It ends the log of a primary that can no longer serve, and promotes a
 // replica for each of its shards.
 type CatalogFailover struct {
@@ -2991,7 +3114,7 @@ type CatalogFailover struct {
 
 func (x *CatalogFailover) Reset() {
 	*x = CatalogFailover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3126,7 @@ func (x *CatalogFailover) String() string {
 func (*CatalogFailover) ProtoMessage() {}
 
 func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3139,7 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
 func (*CatalogFailover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
@@ -3122,7 +3245,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3257,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3270,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -3181,7 +3304,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3316,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3329,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -3250,7 +3373,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3262,7 +3385,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3275,7 +3398,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -3311,7 +3434,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3446,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3459,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -3392,7 +3515,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3404,7 +3527,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3417,7 +3540,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -3446,7 +3569,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3581,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3594,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -3542,14 +3665,18 @@ type CatalogMember struct {
 	// A topology.StopPhase; see CatalogStop.
 	StopPhase uint32 `protobuf:"varint,60,opt,name=stop_phase,json=stopPhase,proto3" json:"stop_phase,omitempty"`
 	// The index of the incarnation's join entry if its store had lost its tail, and otherwise 0. It is set in snapshots.
-	LostTailAt    uint64 `protobuf:"varint,61,opt,name=lost_tail_at,json=lostTailAt,proto3" json:"lost_tail_at,omitempty"`
+	LostTailAt uint64 `protobuf:"varint,61,opt,name=lost_tail_at,json=lostTailAt,proto3" json:"lost_tail_at,omitempty"`
+	// The highest position of the member's log that the disk of a replica has shown to be committed.
+	Committed uint64 `protobuf:"varint,62,opt,name=committed,proto3" json:"committed,omitempty"`
+	// An earlier incarnation, and the position at which its log ended when the member reopened its shards.
+	ResumedFrom   *CatalogPosition `protobuf:"bytes,63,opt,name=resumed_from,json=resumedFrom,proto3" json:"resumed_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3561,7 +3688,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3574,7 +3701,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3815,6 +3942,20 @@ func (x *CatalogMember) GetLostTailAt() uint64 {
 	return 0
 }
 
+func (x *CatalogMember) GetCommitted() uint64 {
+	if x != nil {
+		return x.Committed
+	}
+	return 0
+}
+
+func (x *CatalogMember) GetResumedFrom() *CatalogPosition {
+	if x != nil {
+		return x.ResumedFrom
+	}
+	return nil
+}
+
 // CatalogAnnounced holds the address and ports that clients are given instead of those that the member listens on.
 type CatalogAnnounced struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -3829,7 +3970,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3841,7 +3982,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3854,7 +3995,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3903,7 +4044,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3915,7 +4056,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3928,7 +4069,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3982,15 +4123,17 @@ type CatalogShard struct {
 	// The member numbers of the inherited replicas that the primary has yet to link to.
 	Unlinked []uint32 `protobuf:"varint,25,rep,packed,name=unlinked,proto3" json:"unlinked,omitempty"`
 	// The member numbers of the replicas that the shard should have, and of those at the target of the move in progress.
-	Wanted        []uint32 `protobuf:"varint,26,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
-	MoveReplicas  []uint32 `protobuf:"varint,27,rep,packed,name=move_replicas,json=moveReplicas,proto3" json:"move_replicas,omitempty"`
+	Wanted       []uint32 `protobuf:"varint,26,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
+	MoveReplicas []uint32 `protobuf:"varint,27,rep,packed,name=move_replicas,json=moveReplicas,proto3" json:"move_replicas,omitempty"`
+	// The epoch and the position of each stale member's copy, as pairs in the order of the field stale.
+	StaleVersions []uint64 `protobuf:"varint,28,rep,packed,name=stale_versions,json=staleVersions,proto3" json:"stale_versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4002,7 +4145,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4015,7 +4158,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -4186,6 +4329,13 @@ func (x *CatalogShard) GetMoveReplicas() []uint32 {
 	return nil
 }
 
+func (x *CatalogShard) GetStaleVersions() []uint64 {
+	if x != nil {
+		return x.StaleVersions
+	}
+	return nil
+}
+
 // CatalogSnapshot is the complete state of the catalog. Repeated fields have a deterministic order.
 type CatalogSnapshot struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -4241,7 +4391,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4253,7 +4403,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4266,7 +4416,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -4508,7 +4658,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4670,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4683,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -4588,7 +4738,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4600,7 +4750,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4613,7 +4763,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4642,7 +4792,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4654,7 +4804,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4667,7 +4817,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{52}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4741,7 +4891,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4753,7 +4903,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4766,7 +4916,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{53}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4801,7 +4951,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xde\x10\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa5\x11\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x126\n" +
 	"\bidentity\x18= \x01(\v2\x1a.troupe.v1.CatalogIdentityR\bidentity\x12;\n" +
@@ -4847,7 +4997,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
 	"quarantine\x18\x1d \x01(\v2\x1c.troupe.v1.CatalogQuarantineH\x00R\n" +
 	"quarantine\x12K\n" +
-	"\x0fdurable_offsets\x18* \x01(\v2 .troupe.v1.CatalogDurableOffsetsH\x00R\x0edurableOffsetsB\b\n" +
+	"\x0fdurable_offsets\x18* \x01(\v2 .troupe.v1.CatalogDurableOffsetsH\x00R\x0edurableOffsets\x12E\n" +
+	"\rforget_copies\x18+ \x01(\v2\x1e.troupe.v1.CatalogForgetCopiesH\x00R\fforgetCopiesB\b\n" +
 	"\x06change\"S\n" +
 	"\x0fCatalogIdentity\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
@@ -4872,7 +5023,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04next\x18\x01 \x01(\fR\x04next\x12%\n" +
 	"\x0elayout_version\x18\x02 \x01(\x04R\rlayoutVersion\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xbf\x04\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xbe\x05\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
@@ -4886,7 +5037,14 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0erolled_back_to\x18+ \x01(\x04R\frolledBackTo\x12'\n" +
 	"\x0fallow_ephemeral\x18. \x01(\bR\x0eallowEphemeral\x12*\n" +
 	"\x11discarded_raft_id\x184 \x01(\x04R\x0fdiscardedRaftId\x12)\n" +
-	"\x10skipped_replicas\x185 \x03(\rR\x0fskippedReplicas\"\x96\x01\n" +
+	"\x10skipped_replicas\x185 \x03(\rR\x0fskippedReplicas\x12\x1a\n" +
+	"\bposition\x186 \x01(\x04R\bposition\x12C\n" +
+	"\x0freplica_commits\x187 \x03(\v2\x1a.troupe.v1.CatalogPositionR\x0ereplicaCommits\x12\x1c\n" +
+	"\tcommitted\x188 \x01(\x04R\tcommitted\"[\n" +
+	"\x13CatalogForgetCopies\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\rR\x06member\x12\x16\n" +
+	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\x96\x01\n" +
 	"\x14CatalogRecoveryPoint\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06layout\x18\x02 \x01(\x04R\x06layout\x128\n" +
@@ -4898,11 +5056,12 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x15CatalogDurableOffsets\x124\n" +
 	"\aoffsets\x18\x01 \x03(\v2\x1a.troupe.v1.CatalogPositionR\aoffsets\"8\n" +
 	"\x0fCatalogRollback\x12%\n" +
-	"\x0erecovery_point\x18\x01 \x01(\x04R\rrecoveryPoint\"T\n" +
+	"\x0erecovery_point\x18\x01 \x01(\x04R\rrecoveryPoint\"p\n" +
 	"\x12CatalogStoredShard\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04move\x18\x03 \x01(\x04R\x04move\"\xb6\x01\n" +
+	"\x04move\x18\x03 \x01(\x04R\x04move\x12\x1a\n" +
+	"\bposition\x18\x04 \x01(\x04R\bposition\"\xb6\x01\n" +
 	"\vCatalogDown\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x12\n" +
@@ -4997,7 +5156,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12\x1f\n" +
 	"\vlog_version\x18\x03 \x01(\x04R\n" +
 	"logVersion\x125\n" +
-	"\x06shards\x18\x04 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\"\xf3\x01\n" +
+	"\x06shards\x18\x04 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\"\x91\x02\n" +
 	"\x12CatalogReplicaDrop\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x127\n" +
 	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12\x1f\n" +
@@ -5005,7 +5164,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"logVersion\x12\x1a\n" +
 	"\bisolated\x18\x04 \x01(\bR\bisolated\x12\x1a\n" +
 	"\bretained\x18\x05 \x01(\bR\bretained\x12\x12\n" +
-	"\x04idle\x18\x06 \x01(\bR\x04idle\"\xc9\x03\n" +
+	"\x04idle\x18\x06 \x01(\bR\x04idle\x12\x1c\n" +
+	"\tcommitted\x18\a \x01(\x04R\tcommitted\"\xc9\x03\n" +
 	"\x0fCatalogFailover\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12=\n" +
 	"\n" +
@@ -5049,7 +5209,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xd5\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xb2\t\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -5094,7 +5254,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
 	"stop_phase\x18< \x01(\rR\tstopPhase\x12 \n" +
 	"\flost_tail_at\x18= \x01(\x04R\n" +
-	"lostTailAt\"\xa6\x01\n" +
+	"lostTailAt\x12\x1c\n" +
+	"\tcommitted\x18> \x01(\x04R\tcommitted\x12=\n" +
+	"\fresumed_from\x18? \x01(\v2\x1a.troupe.v1.CatalogPositionR\vresumedFrom\"\xa6\x01\n" +
 	"\x10CatalogAnnounced\x12\x0e\n" +
 	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\fR\bhostname\x12\x1f\n" +
@@ -5104,7 +5266,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
 	"\x0eCatalogReplica\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
-	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xbc\x05\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xe3\x05\n" +
 	"\fCatalogShard\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
@@ -5135,7 +5297,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05stale\x18\x18 \x03(\rR\x05stale\x12\x1a\n" +
 	"\bunlinked\x18\x19 \x03(\rR\bunlinked\x12\x16\n" +
 	"\x06wanted\x18\x1a \x03(\rR\x06wanted\x12#\n" +
-	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\"\xf4\n" +
+	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\x12%\n" +
+	"\x0estale_versions\x18\x1c \x03(\x04R\rstaleVersions\"\xf4\n" +
 	"\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
@@ -5216,7 +5379,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
 	(*CatalogIdentity)(nil),            // 1: troupe.v1.CatalogIdentity
@@ -5225,140 +5388,144 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogKeyPatterns)(nil),         // 4: troupe.v1.CatalogKeyPatterns
 	(*CatalogLead)(nil),                // 5: troupe.v1.CatalogLead
 	(*CatalogJoin)(nil),                // 6: troupe.v1.CatalogJoin
-	(*CatalogRecoveryPoint)(nil),       // 7: troupe.v1.CatalogRecoveryPoint
-	(*CatalogPosition)(nil),            // 8: troupe.v1.CatalogPosition
-	(*CatalogDurableOffsets)(nil),      // 9: troupe.v1.CatalogDurableOffsets
-	(*CatalogRollback)(nil),            // 10: troupe.v1.CatalogRollback
-	(*CatalogStoredShard)(nil),         // 11: troupe.v1.CatalogStoredShard
-	(*CatalogDown)(nil),                // 12: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),                  // 13: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),             // 14: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),                // 15: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),                // 16: troupe.v1.CatalogLeft
-	(*CatalogRemove)(nil),              // 17: troupe.v1.CatalogRemove
-	(*CatalogMoveBegin)(nil),           // 18: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),          // 19: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),           // 20: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),            // 21: troupe.v1.CatalogSettings
-	(*CatalogSettingsSwap)(nil),        // 22: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),             // 23: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),          // 24: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),         // 25: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil),        // 26: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),           // 27: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),             // 28: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),            // 29: troupe.v1.CatalogFunction
-	(*CatalogPlacementMode)(nil),       // 30: troupe.v1.CatalogPlacementMode
-	(*CatalogQuarantine)(nil),          // 31: troupe.v1.CatalogQuarantine
-	(*CatalogBalance)(nil),             // 32: troupe.v1.CatalogBalance
-	(*CatalogIncarnation)(nil),         // 33: troupe.v1.CatalogIncarnation
-	(*CatalogPlaceReplicas)(nil),       // 34: troupe.v1.CatalogPlaceReplicas
-	(*CatalogPlacement)(nil),           // 35: troupe.v1.CatalogPlacement
-	(*CatalogReplicaAdd)(nil),          // 36: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 37: troupe.v1.CatalogReplicaDrop
-	(*CatalogFailover)(nil),            // 38: troupe.v1.CatalogFailover
-	(*CatalogRaiseVersion)(nil),        // 39: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 40: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 41: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 42: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 43: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 44: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 45: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 46: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 47: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 48: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 49: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 50: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 51: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 52: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 53: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogForgetCopies)(nil),        // 7: troupe.v1.CatalogForgetCopies
+	(*CatalogRecoveryPoint)(nil),       // 8: troupe.v1.CatalogRecoveryPoint
+	(*CatalogPosition)(nil),            // 9: troupe.v1.CatalogPosition
+	(*CatalogDurableOffsets)(nil),      // 10: troupe.v1.CatalogDurableOffsets
+	(*CatalogRollback)(nil),            // 11: troupe.v1.CatalogRollback
+	(*CatalogStoredShard)(nil),         // 12: troupe.v1.CatalogStoredShard
+	(*CatalogDown)(nil),                // 13: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),                  // 14: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),             // 15: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),                // 16: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),                // 17: troupe.v1.CatalogLeft
+	(*CatalogRemove)(nil),              // 18: troupe.v1.CatalogRemove
+	(*CatalogMoveBegin)(nil),           // 19: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),          // 20: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),           // 21: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),            // 22: troupe.v1.CatalogSettings
+	(*CatalogSettingsSwap)(nil),        // 23: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),             // 24: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),          // 25: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),         // 26: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil),        // 27: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),           // 28: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),             // 29: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),            // 30: troupe.v1.CatalogFunction
+	(*CatalogPlacementMode)(nil),       // 31: troupe.v1.CatalogPlacementMode
+	(*CatalogQuarantine)(nil),          // 32: troupe.v1.CatalogQuarantine
+	(*CatalogBalance)(nil),             // 33: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 34: troupe.v1.CatalogIncarnation
+	(*CatalogPlaceReplicas)(nil),       // 35: troupe.v1.CatalogPlaceReplicas
+	(*CatalogPlacement)(nil),           // 36: troupe.v1.CatalogPlacement
+	(*CatalogReplicaAdd)(nil),          // 37: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 38: troupe.v1.CatalogReplicaDrop
+	(*CatalogFailover)(nil),            // 39: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 40: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 41: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 42: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 43: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 44: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 45: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 46: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 47: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 48: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 49: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 50: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 51: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 52: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 53: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 54: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.identity:type_name -> troupe.v1.CatalogIdentity
 	3,  // 1: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
 	5,  // 2: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
 	6,  // 3: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
-	12, // 4: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
-	13, // 5: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
-	14, // 6: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
-	15, // 7: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
-	16, // 8: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
-	17, // 9: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
-	18, // 10: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
-	19, // 11: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
-	20, // 12: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
-	21, // 13: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
-	24, // 14: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
-	25, // 15: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	26, // 16: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	32, // 17: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	36, // 18: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	37, // 19: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	34, // 20: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
-	38, // 21: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
-	39, // 22: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	40, // 23: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	42, // 24: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
-	7,  // 25: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	10, // 26: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
-	22, // 27: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	51, // 28: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	13, // 4: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
+	14, // 5: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
+	15, // 6: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
+	16, // 7: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
+	17, // 8: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
+	18, // 9: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
+	19, // 10: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
+	20, // 11: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
+	21, // 12: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
+	22, // 13: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
+	25, // 14: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
+	26, // 15: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
+	27, // 16: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	33, // 17: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	37, // 18: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	38, // 19: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	35, // 20: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
+	39, // 21: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	40, // 22: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	41, // 23: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	43, // 24: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	8,  // 25: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	11, // 26: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
+	23, // 27: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	52, // 28: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
 	4,  // 29: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	41, // 30: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
-	30, // 31: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
-	31, // 32: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
-	9,  // 33: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
-	45, // 34: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	23, // 35: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	45, // 36: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	43, // 37: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	11, // 38: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	8,  // 39: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	11, // 40: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	8,  // 41: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	8,  // 42: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
-	43, // 43: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	43, // 44: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	44, // 45: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	23, // 46: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	23, // 47: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	23, // 48: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	28, // 49: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	28, // 50: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	29, // 51: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	35, // 52: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
-	33, // 53: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	33, // 54: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	11, // 55: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	33, // 56: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	33, // 57: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	33, // 58: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
-	33, // 59: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
-	43, // 60: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	33, // 61: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	33, // 62: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	33, // 63: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	33, // 64: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	33, // 65: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	11, // 66: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	46, // 67: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	47, // 68: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	45, // 69: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	48, // 70: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	23, // 71: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	27, // 72: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	2,  // 73: troupe.v1.CatalogSnapshot.outcomes:type_name -> troupe.v1.CatalogOutcome
-	53, // 74: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	52, // 75: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	7,  // 76: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	48, // 77: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	50, // 78: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	31, // 79: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
-	80, // [80:80] is the sub-list for method output_type
-	80, // [80:80] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	42, // 30: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	31, // 31: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
+	32, // 32: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	10, // 33: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	7,  // 34: troupe.v1.CatalogEntry.forget_copies:type_name -> troupe.v1.CatalogForgetCopies
+	46, // 35: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	24, // 36: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	46, // 37: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	44, // 38: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	12, // 39: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	9,  // 40: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	12, // 41: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	9,  // 42: troupe.v1.CatalogJoin.replica_commits:type_name -> troupe.v1.CatalogPosition
+	9,  // 43: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	9,  // 44: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	44, // 45: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	44, // 46: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	45, // 47: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	24, // 48: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	24, // 49: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	24, // 50: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	29, // 51: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	29, // 52: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	30, // 53: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	36, // 54: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
+	34, // 55: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	34, // 56: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	12, // 57: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	34, // 58: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	34, // 59: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	34, // 60: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
+	34, // 61: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
+	44, // 62: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	34, // 63: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	34, // 64: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	34, // 65: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	34, // 66: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	34, // 67: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	12, // 68: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	47, // 69: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	48, // 70: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	9,  // 71: troupe.v1.CatalogMember.resumed_from:type_name -> troupe.v1.CatalogPosition
+	46, // 72: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	49, // 73: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	24, // 74: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	28, // 75: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	2,  // 76: troupe.v1.CatalogSnapshot.outcomes:type_name -> troupe.v1.CatalogOutcome
+	54, // 77: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	53, // 78: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	8,  // 79: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	49, // 80: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	51, // 81: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	32, // 82: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	83, // [83:83] is the sub-list for method output_type
+	83, // [83:83] is the sub-list for method input_type
+	83, // [83:83] is the sub-list for extension type_name
+	83, // [83:83] is the sub-list for extension extendee
+	0,  // [0:83] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -5400,6 +5567,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_PlacementMode)(nil),
 		(*CatalogEntry_Quarantine)(nil),
 		(*CatalogEntry_DurableOffsets)(nil),
+		(*CatalogEntry_ForgetCopies)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5407,7 +5575,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -26,6 +26,8 @@ type Replica struct {
 	Mirror *mirror.Mirror
 	// Stored is the position up to which the log had been received, and Applied is the position of Mirror.
 	Stored, Applied uint64
+	// Committed is a position that the primary had committed. Applied can be higher if the log has ended.
+	Committed uint64
 	// Queue holds the Records and Snapshot entries in between, which may not be committed.
 	Queue []Entry
 
@@ -52,15 +54,18 @@ func (c *Copies) Close() {
 // Versions lists the copies. It includes those that a replica has only once it has applied its queue.
 func (c *Copies) Versions() (versions []topology.StoredShard) {
 	for _, s := range c.Released {
-		versions = append(versions, topology.StoredShard{Shard: s.Index, Epoch: s.Epoch})
+		versions = append(versions, topology.StoredShard{Shard: s.Index, Epoch: s.Epoch, Position: s.Base.Position})
 	}
 	for _, log := range slices.Sorted(maps.Keys(c.Replicas)) {
-		r := c.Replicas[log]
+		r, first := c.Replicas[log], len(versions)
 		versions = append(versions, r.Mirror.StoredShards()...)
 		for _, e := range r.Queue {
 			if e.Kind == Records {
 				versions = appendArrivals(versions, e.Payload)
 			}
+		}
+		for i := first; i < len(versions); i++ {
+			versions[i].Position = r.Stored
 		}
 	}
 	return versions
@@ -130,12 +135,12 @@ func (c *Copies) read(e *Entry, makers *keyspace.Makers) error {
 		}
 		r := c.replica(e.Log, makers)
 		r.advance(e.Applied)
-		r.Queue, r.Stored = queue, e.Position
+		r.Queue, r.Stored, r.Committed = queue, e.Position, e.Applied
 	case kindRelease, kindFree:
 		return c.readRelease(e)
 	default:
 		r := c.replica(e.Log, makers)
-		r.Queue, r.Stored = append(r.Queue, *e), e.Position
+		r.Queue, r.Stored, r.Committed = append(r.Queue, *e), e.Position, e.Applied
 		r.advance(e.Applied)
 	}
 	return nil

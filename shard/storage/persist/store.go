@@ -167,7 +167,7 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 		return 0, err
 	}
 	s.bounds = journalBounds{directory: id, start: s.end}
-	return id, nil
+	return id, s.write(s.positionEntry()) // Replicas will expect the log to reach this position.
 }
 
 // startSegment starts a new segment. The caller must hold s.mu if s is already shared.
