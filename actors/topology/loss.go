@@ -12,8 +12,8 @@ const (
 	LossStaleReplica
 	// LossPowerFailure means that a machine restarted before its last writes were durable, and no replica had them.
 	LossPowerFailure
-	// LossStaleRecovery means that the cluster was recovered from members that had been down. The missing members may
-	// have continued without them, so any shard may lack writes.
+	// LossStaleRecovery means that the cluster was recovered after a loss of quorum. The missing members may have
+	// continued without the survivors.
 	LossStaleRecovery
 	// LossDamagedStore means that shards reopened from a data directory that has been repaired or is an older copy.
 	LossDamagedStore

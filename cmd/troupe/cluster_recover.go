@@ -20,7 +20,7 @@ const recoverTimeout = 30 * time.Second
 const splitBrainWarning = "Make sure that the missing nodes are really stopped. If they are only unreachable from " +
 	"here, you will end up with two clusters that both accept writes (split brain)."
 
-const staleWarning = "The surviving nodes have been down and may be stale. If the missing nodes continued without " +
+const staleWarning = "The surviving nodes may be stale. If a majority of the voters continued without " +
 	"them, every shard loses the writes since then. Afterwards, add the missing keys from the last point " +
 	"before the recovery with `troupe restore URL --at TIME --merge`."
 
@@ -89,9 +89,7 @@ func recoveryPrompt(st *control.ClusterStatus) (string, error) {
 		lines = append(lines, "Nodes without a catalog: "+strings.Join(m.WithoutCatalog, ", ")+
 			". They keep their data and receive the recovered catalog.")
 	}
-	if m.Stale {
-		lines = append(lines, staleWarning)
-	}
+	lines = append(lines, staleWarning)
 	if m.Newest != nil {
 		lines = append(lines, fmt.Sprintf("%s has a newer catalog and will perform the recovery, so this summary may "+
 			"be outdated. For an accurate one, run `%s` instead.", m.Newest.Name, m.Newest.RecoverCommand()))

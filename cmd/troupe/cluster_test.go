@@ -443,7 +443,7 @@ func TestRecoveryPrompt(t *testing.T) {
 		refused bool
 		want    string
 	}{
-		{control.MissingStatus{Nodes: gone, Stale: true}, false, "`troupe restore URL --at TIME --merge`"},
+		{control.MissingStatus{Nodes: gone}, false, "`troupe restore URL --at TIME --merge`"},
 		{control.MissingStatus{Nodes: gone, Newest: newest}, false, "b has a newer catalog"},
 		{control.MissingStatus{WithoutCatalog: gone}, false, "Nodes without a catalog: c."},
 		{control.MissingStatus{WithoutCatalog: self, Newest: newest}, true, "recover --host b.test --port 7`"},

@@ -36,7 +36,7 @@ func (p PendingNode) Missing(ctx context.Context) Missing {
 	m := p.c.Missing(ctx)
 	if p.c.data.isOrphan() {
 		m.Nodes, m.Shards, m.Keys = []string{"all other nodes"}, shardCount(p.Topology(), 0), Unknown
-		m.Stale, m.WithoutCatalog = m.Shards > 0, []string{p.c.opts.Name}
+		m.WithoutCatalog = []string{p.c.opts.Name}
 	}
 	return m
 }

@@ -46,8 +46,6 @@ type Missing struct {
 	Refusal string
 	// Electing is true if a quorum of the voters is reachable, so that no recovery is needed.
 	Electing bool
-	// Stale is true if all survivors have restarted, so that the missing nodes may have continued without them.
-	Stale bool
 	// WithoutCatalog names the running nodes that have lost their catalog log, and therefore cannot vote.
 	WithoutCatalog []string
 	// Newest is the running node with the newest catalog, or nil if that is the local node. Its view of what is missing
@@ -83,7 +81,6 @@ func (rc *recoverer) missing() (m Missing) {
 				m.Nodes = append(m.Nodes, member.Name)
 			}
 		}
-		m.Stale = rc.mayBeStale(s)
 	})
 	return m
 }
@@ -108,19 +105,6 @@ func (rc *recoverer) assess(ctx context.Context) Missing {
 		}
 	}
 	return m
-}
-
-// mayBeStale reports whether members are missing and every survivor has restarted since s last recorded it. No survivor
-// then knows whether the missing members continued to accept writes.
-func (rc *recoverer) mayBeStale(s *catalog.State) bool {
-	isMissing := func(m catalog.Member) bool { return !rc.net.isPresent(&m) }
-	keptRunning := func(m catalog.Member) bool {
-		if m.ID == rc.self.id.ID {
-			return m.Incarnation == rc.self.incarnation
-		}
-		return rc.net.incarnationAlive(&m)
-	}
-	return slices.ContainsFunc(s.Members(), isMissing) && !slices.ContainsFunc(s.Members(), keptRunning)
 }
 
 // run implements Cluster.Recover.
@@ -199,7 +183,7 @@ func (rc *recoverer) recovered(snapshot []byte) (*catalog.State, error) {
 		restart = rc.opts.Disk.RestartInfo()
 	}
 	next = next.AfterRestart(rc.self.id.ID, restart)
-	stale, at := rc.mayBeStale(next), rc.opts.Clock.UnixMilli()
+	at := rc.opts.Clock.UnixMilli()
 	var err error
 	rc.reports.withLoads(func(loads *catalog.Loads) { err = next.Recover(newID(), rc.net.isPresent, loads, at) })
 	switch {
@@ -207,8 +191,6 @@ func (rc *recoverer) recovered(snapshot []byte) (*catalog.State, error) {
 		return nil, errNoDataNode
 	case err != nil:
 		return nil, fmt.Errorf("the recovered catalog would be invalid: %w", err)
-	case stale:
-		next.RecordStaleRecovery(at)
 	}
 	return next, nil
 }

@@ -80,8 +80,8 @@ func TestRecover(t *testing.T) {
 	if after.ClusterID == before.ClusterID || after.ClusterID != survivors[0].Topology().ClusterID {
 		t.Errorf("cluster ID was %s, now %s", before.ClusterID, after.ClusterID)
 	}
-	if slices.ContainsFunc(after.Losses, isStaleRecovery) {
-		t.Error("survivors that kept running are reported as stale")
+	if !slices.ContainsFunc(after.Losses, isStaleRecovery) {
+		t.Error("no loss says that the majority may have continued without the survivors")
 	}
 	for i, a := range before.Assignments { // The survivor keeps its shards.
 		a.Wanted = after.Assignments[i].Wanted
@@ -176,7 +176,7 @@ func TestRecoverWithLostCatalogs(t *testing.T) {
 		g.add(n)
 	}
 	g.waitOneCluster(3)
-	if losses := nodes[0].Topology().Losses; len(losses) > 0 {
+	if losses := nodes[0].Topology().Losses; len(losses) != 1 || !isStaleRecovery(losses[0]) {
 		t.Errorf("losses: %+v", losses)
 	}
 }

@@ -129,8 +129,6 @@ type MissingStatus struct {
 	Refusal string `json:"refusal,omitempty"`
 	// Electing is true if a quorum of the voters is reachable, so that no recovery is needed.
 	Electing bool `json:"electing,omitempty"`
-	// Stale is true if all survivors have restarted, so that any shard may lack writes that the missing nodes accepted.
-	Stale bool `json:"stale,omitempty"`
 	// WithoutCatalog names the running nodes that have lost their catalog, and therefore cannot vote. If the responding
 	// node is one of them, it names only itself.
 	WithoutCatalog []string `json:"without_catalog,omitempty"`

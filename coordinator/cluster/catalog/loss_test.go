@@ -68,9 +68,9 @@ func TestAcknowledgeLossKeepsLaterLosses(t *testing.T) {
 }
 
 // TestRecoveryReportsALossOnce recovers a cluster on a member that rejoins only afterwards. A member without a disk may
-// have served the emptied shards in between, so its restart is a second loss.
+// have served the emptied shards in between, so its restart is another loss. The recovery itself counts as one too.
 func TestRecoveryReportsALossOnce(t *testing.T) {
-	for disk, want := range map[uint64]int{7: 1, 0: 2} {
+	for disk, want := range map[uint64]int{7: 2, 0: 3} {
 		s, apply := bootstrapped(t, 2, "a", "b")
 		s.ByID(id("b")).DiskID = disk
 		if err := s.Recover(id("d"), func(m *Member) bool { return m.ID == id("b") }, &Loads{}, 5); err != nil {

@@ -18,14 +18,15 @@ func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at 
 	if err := next.removeMissingMembers(present, loads, at); err != nil {
 		return err
 	}
+	next.recordRecovery(at)
 	next.origin, _ = s.Origin()
 	next.clusterID, next.recoveries = id, s.recoveries+1
 	return s.Restore(next.Snapshot()) // Restore validates the result, as every node will when it loads the snapshot.
 }
 
-// RecordStaleRecovery records that any shard may have lost writes in the recovery that has just taken place, because
-// the missing members may have continued without the survivors. Like Recover, it bypasses the log.
-func (s *State) RecordStaleRecovery(at int64) {
+// recordRecovery records that any shard may have lost writes in a recovery. The survivors can never rule that out,
+// because a majority may have continued without them, and their catalog may not know the latest primaries.
+func (s *State) recordRecovery(at int64) {
 	s.recordLoss(topology.Loss{Kind: topology.LossStaleRecovery, At: at, Shards: len(s.shards)})
 }
 
@@ -65,9 +66,7 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 	}
 	at := bootstrap.GetBootstrap().GetAt()
 	next.recordLoss(topology.Loss{Kind: topology.LossEmptied, At: at, Shards: missing})
-	if missing > 0 { // There were other members, which may have continued without this one.
-		next.RecordStaleRecovery(at)
-	}
+	next.recordRecovery(at)
 	return next, next.check()
 }
 

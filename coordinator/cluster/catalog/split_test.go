@@ -87,7 +87,7 @@ func TestRestartWithStoredChild(t *testing.T) {
 			t.Errorf("committed %v: result %+v, losses %v, shards %+v", committed, r, s.losses, s.shards)
 		}
 		rebuilt, err := Rebuild(NewBootstrap(id("d"), "", s.slots, testMember("a", 3, 1), 1), id("c"), 0, stored)
-		if err != nil || len(rebuilt.losses) > 0 {
+		if err != nil || len(rebuilt.losses) != 1 || rebuilt.losses[0].Kind != topology.LossStaleRecovery {
 			t.Errorf("committed %v: rebuilt %+v, error %v", committed, rebuilt, err)
 		}
 	}

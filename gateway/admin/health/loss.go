@@ -97,8 +97,8 @@ func DescribeLoss(loss control.LossStatus) string {
 	case loss.Kind == topology.LossDamagedStore.String():
 		return shards + " reopened from a --dir that was repaired or is an older copy, and may lack any writes"
 	case loss.Kind == topology.LossStaleRecovery.String():
-		return "the cluster was recovered from nodes that had been down and may be stale, so every shard may have " +
-			"lost the writes since they stopped"
+		return "the cluster was recovered from nodes that may be stale, so every shard may have " +
+			"lost the writes since they were last part of a quorum"
 	case loss.Keys > 0:
 		return fmt.Sprintf("%s restarted empty, losing about %s", shards, Plural(FormatCount(loss.Keys), "key"))
 	}

@@ -99,7 +99,7 @@ func errUnconfirmedLoss(st *control.ClusterStatus, n *control.NodeStatus) reply.
 	return reply.Error("ERR " + strings.ToLower(loss[:1]) + loss[1:] + " " + advice)
 }
 
-// troupeRecover implements TROUPE RECOVER. If data may be lost, the client must confirm with YES.
+// troupeRecover implements TROUPE RECOVER. Data may always be lost, so the client must confirm with YES.
 func troupeRecover(s *session.Session, r *session.LocalCall) {
 	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
 	if len(r.Args) > 2 && !confirmed {
@@ -123,19 +123,21 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// confirmRecovery returns the error that asks the client to confirm a recovery. It returns nil if the recovery loses
-// nothing, or if it will be refused anyway.
+// confirmRecovery returns the error that asks the client to confirm a recovery. It returns nil if the recovery will
+// be refused anyway.
 func confirmRecovery(st *control.ClusterStatus) error {
 	m := st.Missing
 	if m == nil || m.Rejection != "" || m.Refusal != "" || st.LacksCatalog() && m.Newest != nil ||
-		m.Shards == 0 && !m.Stale && (m.Newest == nil || len(m.Nodes) == 0) {
+		len(m.Nodes)+len(m.WithoutCatalog) == 0 {
 		return nil
 	}
-	caveat := ""
-	if m.Stale {
-		caveat = "The survivors have been down and may be stale, so any other shard may lose writes too. "
-	} else if m.Newest != nil {
-		caveat = "These numbers may be outdated, because " + m.Newest.Name + " has a newer catalog. "
+	caveat := "The survivors may be stale, so any shard may lose writes. "
+	if len(m.Nodes) == 0 {
+		return reply.Error("ERR a majority of the voters have lost their catalog. " + caveat +
+			"Run TROUPE RECOVER YES to confirm")
+	}
+	if m.Newest != nil {
+		caveat += "These numbers may be outdated, because " + m.Newest.Name + " has a newer catalog. "
 	}
 	return reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost by a recovery: "+
 		"restart the missing nodes, or run TROUPE RECOVER YES to confirm. %sIf the missing nodes are still running, "+

@@ -41,7 +41,7 @@ func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 func addMissing(st *control.ClusterStatus, missing cluster.Missing) {
 	st.Missing = &control.MissingStatus{
 		Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys, Rejection: missing.Rejection,
-		Refusal: missing.Refusal, Stale: missing.Stale, WithoutCatalog: missing.WithoutCatalog,
+		Refusal: missing.Refusal, WithoutCatalog: missing.WithoutCatalog,
 		Electing: missing.Electing,
 	}
 	if n := missing.Newest; n != nil {
