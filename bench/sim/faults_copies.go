@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -109,13 +108,10 @@ func shortenJournal(c *cluster) {
 // startWithEmptyDirectory starts a node that has no replica without its disk. The status must show that it waits, and
 // its shards must return with the disk.
 func startWithEmptyDirectory(c *cluster) {
-	l, ok := c.balancedLayout()
+	l, m, ok := c.anyPrimary()
 	if !ok {
 		return
 	}
-	c.writeProbes(l)
-	nodes := c.shuffled()
-	m := nodes[slices.IndexFunc(nodes, func(m *machine) bool { return l.node(m).Shards > 0 })]
 	c.crash(m)
 	disk, via := m.disk, c.running()[0]
 	m.disk = vfs.NewMemory()

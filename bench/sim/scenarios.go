@@ -378,6 +378,38 @@ var baseScenarios = []*Scenario{
 		Name: "failed-syncs-and-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
 		faults: []fault{failSyncsBeforeBlackout}, refusals: []string{"MISCONF"}, faultCount: 1,
 	},
+	{
+		Name: "damage-by-failed-syncs", Nodes: []int{1, 3}, ReplicationFactor: 1, Sync: "always",
+		faults: []fault{failSyncsOfNeededNodes}, faultCount: 1, refusals: []string{"MISCONF"},
+	},
+	{
+		Name: "damage-by-failed-background-syncs", Nodes: []int{3}, ReplicationFactor: 1, Sync: "everysec",
+		faults: []fault{failSyncsOfNeededNodes}, faultCount: 1, refusals: []string{"MISCONF"},
+	},
+	{
+		Name: "damage-on-all-nodes", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{failSyncsOfNeededNodes}, faultCount: 1, refusals: []string{"MISCONF"},
+	},
+	{
+		Name: "damage-and-power-loss", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always",
+		faults: []fault{powerLossDuringRebuild}, faultCount: 1, refusals: []string{"MISCONF"},
+	},
+	{
+		Name: "damage-by-deletion", Nodes: []int{2, 3}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{deleteFiles}, faultCount: 1, refusals: []string{"MISCONF"}, clients: 4,
+	},
+	{
+		Name: "damage-by-deletion-unreplicated", Nodes: []int{1, 3}, ReplicationFactor: 1, Sync: "everysec",
+		faults: []fault{deleteFiles}, faultCount: 1, refusals: []string{"MISCONF"}, clients: 4,
+	},
+	{
+		Name: "damage-at-restart", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{withShortWait(restartWithDamagedFile)}, faultCount: 1, clients: 4,
+	},
+	{
+		Name: "damage-of-only-copy", Nodes: []int{3}, ReplicationFactor: 1, Sync: "everysec",
+		faults: []fault{misplaceOnlyJournal}, faultCount: 1, clients: 2,
+	},
 	{Name: "blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faults: []fault{blackout}},
 	{
 		Name: "pipelines-in-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",

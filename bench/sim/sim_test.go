@@ -62,7 +62,7 @@ var everyday = []string{
 	// Disks and power failures
 	"disks", "bad-disk", "full-disks", "unsynced-crashes", "unsynced-blackouts", "partial-power-loss",
 	"power-loss-after-failovers", "power-loss-during-checkpoints", "restarts-during-checkpoints",
-	"checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory",
+	"checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory", "damage-and-power-loss",
 	// Slow disks and nodes
 	"slow-syncs", "hung-disk", "hung-disks", "starved-node",
 	// Backups

@@ -78,7 +78,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 func (n *Node) storageOptions(cfg *Config) lifecycle.StorageOptions {
 	opts := lifecycle.StorageOptions{
 		NoLog: cfg.Dump.NoLog, AwaitRecoveryPoint: n.awaitRecoveryPoint, CommitDelay: cfg.Test.CommitDelay,
-		Disk: cfg.Disk, Clock: cfg.Clock, Logger: n.log,
+		Disk: cfg.Disk, Clock: cfg.Clock, Logger: n.log, RestoreFiles: func() error { return n.cluster.RestoreFiles() },
 		KeepTornWrite: strings.EqualFold(cfg.Settings["aof-load-truncated"], "no"),
 	}
 	if c := cfg.Cluster; c != nil {

@@ -63,11 +63,12 @@ func TestNodeWithoutLogReturnsToItsSnapshot(t *testing.T) {
 	}
 }
 
-// TestNodeStopsIfCatalogFails verifies that a node whose catalog cannot sync its log does not keep running without one.
+// TestNodeStopsIfCatalogFails verifies that a node without a journal stops if it cannot sync the catalog's log. The
+// scenario damage-by-failed-syncs verifies that a node with a journal keeps serving.
 func TestNodeStopsIfCatalogFails(t *testing.T) {
 	t.Parallel()
 	machine, cfg := vfs.NewMemory(), bootstrapConfigs(t, 1)[0]
-	cfg.Disk, cfg.Cluster.Dir = machine.Disk(), "/data"
+	cfg.Disk, cfg.Cluster.Dir, cfg.Dump.NoLog = machine.Disk(), "/data", true
 	nodes, clients := joinAll(t, []server.Config{cfg})
 	machine.SetFail(func(op, _ string) error {
 		if op == "sync" {

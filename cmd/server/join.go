@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/member"
 	"github.com/troupedb/troupe/gateway/node/users"
+	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // loadingReplyDelay is how long startup may take before the node begins answering clients with LOADING. Most nodes
@@ -84,7 +85,10 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 		Dir: c.Dir, Files: cfg.Disk, MemoryLog: c.memoryLog, AllowEphemeral: c.AllowEphemeral || c.rejoining,
 	}
 	if n.storage.Durable() {
-		if err := n.storage.Restore(cfg.Progress, n.Server.Admission.SetDiskFull); err != nil {
+		err := n.storage.Restore(cfg.Progress, n.Server.Admission.SetDiskFull)
+		if errors.Is(err, persist.ErrCorrupt) {
+			storage.Unreadable = &cluster.UnreadableData{Err: err, Salvage: n.storage.Salvage}
+		} else if err != nil {
 			l.Close()
 			return err
 		}

@@ -19,7 +19,7 @@ func repairCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "repair",
 		Short: "Salvage data from a corrupt data directory",
-		Long: "A node with corrupt files in its --dir refuses to start, because keys would be missing or wrong. " +
+		Long: "A node with corrupt files in its --dir refuses to start, unless replicas can take over its shards. " +
 			lifecycle.UseReplicaAdvice + "\n\nOtherwise, this command reports how much is unreadable and, after " +
 			"confirmation, discards that part, including the acknowledged writes in it. The corrupt files are kept " +
 			"under another name. The node must not be running.",

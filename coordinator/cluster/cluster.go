@@ -157,6 +157,9 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 		return err
 	}
 	origin, _ := c.store.origin()
+	if u := c.opts.Unreadable; u != nil && origin == "" { // Only a catalog can show that the data is not needed.
+		return u.Err
+	}
 	if c.data.isOrphan() {
 		origin = c.self.id.Cluster
 		c.net.joining.Store(&c.self.id.Cluster)
@@ -180,6 +183,9 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	}
 	c.net.gossip.SetKnownAddrs(func() []string { return append(c.net.memberAddrs(), c.opts.Join...) })
 	c.tasks.start(c.heartbeats.run)
+	if err := c.self.dir.removeDamagedLog(); err != nil {
+		return err
+	}
 	if c.opts.Disk != nil {
 		c.opts.Disk.Admit() // This syncs, so the heartbeats must be running.
 	}

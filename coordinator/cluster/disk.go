@@ -49,11 +49,11 @@ func (c *Cluster) Rejoined() bool {
 	return ok && m.HasRestarted()
 }
 
-// isOrphan reports whether this node has shard data but has lost its catalog log. Such a node neither bootstraps a new
-// cluster nor joins a different one.
+// isOrphan reports whether this node has lost its catalog log, but has shard data or the damaged log. Such a node
+// neither bootstraps a new cluster nor joins a different one.
 func (ld *localData) isOrphan() bool {
 	id, _ := ld.store.cluster()
-	return id == "" && ld.self.id.Cluster != "" && len(ld.storedShards()) > 0
+	return id == "" && ld.self.id.Cluster != "" && (len(ld.storedShards()) > 0 || ld.self.dir.logSetAside.Load())
 }
 
 // shardsInRanges returns the stored shards whose data covers their slots in ranges, which come from the identity file.

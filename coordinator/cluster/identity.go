@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/consensus/wal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -92,6 +93,11 @@ type nodeDir struct {
 	log    *wal.Log
 	// dropLogOnClose makes the next incarnation start without a log.
 	dropLogOnClose atomic.Bool
+	// logSetAside is set from the discovery of an unreadable log until the cluster has admitted the new Raft ID.
+	logSetAside atomic.Bool
+
+	mu    syncutil.LongMutex // held while the identity file is written, or lock is renewed
+	saved identity           // what the identity file should contain
 }
 
 // openNodeDir returns the node's identity and its Raft log. A log may be reused only under the Raft ID that wrote it,
@@ -108,17 +114,19 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 	if err != nil {
 		return id, nil, fmt.Errorf("--dir %s: %w", opts.Dir, err)
 	}
-	if nd.log, err = wal.Open(nd.lock); err != nil {
+	if err = nd.openLog(opts); err != nil {
 		nd.close()
 		return id, nil,
 			fmt.Errorf("cannot read the catalog log in %s (%w): first start the other nodes, if there are any. Then "+
 				"move that directory away to rejoin with a new log, and keep the rest of --dir, which holds the keys",
 				filepath.Join(opts.Dir, catalogDir), err)
 	}
-	if id, err = nd.loadIdentity(opts.Disk != nil && len(opts.Disk.StoredShards()) > 0); err != nil {
+	hasData := opts.Unreadable != nil || opts.Disk != nil && len(opts.Disk.StoredShards()) > 0
+	if id, err = nd.loadIdentity(hasData); err != nil {
 		nd.close()
 		return id, nil, err
 	}
+	nd.saved = id
 	return id, nd, nil
 }
 
@@ -209,6 +217,8 @@ func (nd *nodeDir) close() (err error) {
 			err = errors.Join(err, closeErr)
 		}
 	}
+	nd.mu.Lock()
+	defer nd.mu.Unlock()
 	if nd.lock != nil {
 		err = errors.Join(err, nd.lock.Close())
 	}
@@ -229,7 +239,15 @@ func (nd *nodeDir) readIdentity() (id identity, err error) {
 // writeIdentity replaces the identity file atomically. It syncs the file, because a log must never outlive its
 // identity.
 func (nd *nodeDir) writeIdentity(id identity) error {
-	b, err := json.Marshal(id)
+	nd.mu.Lock()
+	defer nd.mu.Unlock()
+	nd.saved = id
+	return nd.writeSavedIdentity()
+}
+
+// writeSavedIdentity implements writeIdentity. The caller must hold nd.mu.
+func (nd *nodeDir) writeSavedIdentity() error {
+	b, err := json.Marshal(nd.saved)
 	if err != nil {
 		return err
 	}

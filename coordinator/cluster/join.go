@@ -43,6 +43,7 @@ type joiner struct {
 
 	progress func(status string) // reports what the node is waiting for
 	previous previousRun
+	salvaged bool // Options.Unreadable has been dealt with
 	// discardedRaftID is the Raft ID of the outdated log that this incarnation has discarded, or 0.
 	discardedRaftID uint64
 	// currentWait is what the leader has last told this node to wait for, or nil.
@@ -56,6 +57,9 @@ func (j *joiner) joinOrBootstrap(ctx, searchCtx context.Context) error {
 	for {
 		bootstrap, err := j.discovery.run(ctx, searchCtx)
 		if err != nil {
+			return err
+		}
+		if err := j.salvageWhenSpared(ctx); err != nil {
 			return err
 		}
 		if j.opts.Prepare != nil {
@@ -263,7 +267,9 @@ func (j *joiner) joinProgress(err error) string {
 	}
 	progress := j.raft.quorumProgress()
 	namesMissingNodes := progress != ""
-	if j.data.isOrphan() {
+	if j.data.isOrphan() && j.self.dir.logSetAside.Load() {
+		progress = j.self.dir.damagedLogAdvice()
+	} else if j.data.isOrphan() {
 		progress = fmt.Sprintf("--dir %s contains data but no catalog log: waiting for the other nodes of the "+
 			"cluster. If they cannot form a quorum, `troupe cluster status` says how to continue", j.opts.Dir)
 	}

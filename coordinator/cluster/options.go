@@ -66,6 +66,8 @@ type Storage struct {
 	Files vfs.Disk
 	// Disk persists the node's shards. If it is nil, they are lost when the process stops. Disk requires Dir.
 	Disk Disk
+	// Unreadable is set if Disk could not load its data, and is empty for that reason.
+	Unreadable *UnreadableData
 	// AllowEphemeral lets a data node without a Disk join a cluster in which other data nodes have one.
 	AllowEphemeral bool
 	// MemoryLog is the result of Cluster.MemoryLog for the previous incarnation, if that ran in the same process.

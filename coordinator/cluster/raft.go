@@ -41,7 +41,7 @@ func (g *raftGroup) start(bootstrap bool) error {
 			Info: func(format string, args ...any) { g.opts.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },
 		},
 		Send:    func(to uint64, msg []byte) { g.send(id, to, msg) },
-		Observe: g.store.setStatus,
+		Observe: g.store.setStatus, RetrySave: g.retrySave,
 	})
 	if err != nil {
 		return fmt.Errorf("start catalog: %w", err)

@@ -281,6 +281,9 @@ func (rc *recoverer) rebuildCatalog() error {
 	if rc.raft.runner() == nil {
 		return errNoCatalog
 	}
+	if rc.self.dir.logSetAside.Load() {
+		return errors.New(rc.self.dir.damagedLogAdvice())
+	}
 	slots, err := rc.self.id.slots()
 	if err != nil {
 		return err

@@ -44,14 +44,22 @@ func (b *badDiskState) abandon() {
 	}
 }
 
-// CheckDisk begins to stop the node if its journal cannot be written. It is called about once a second.
+// CheckDisk begins to stop the node if its journal or its catalog log cannot be written. It is called about once a
+// second.
 func (s *Shutdown) CheckDisk() {
 	m := s.member()
 	if m == nil || !s.storage.Durable() {
 		return
 	}
-	if s.storage.Full() {
+	switch me := s.shards.Topology.Load().LocalMember(); {
+	case s.storage.Full() || m.LogFailing():
 		s.beginBadDisk(func(ctx context.Context) error { return s.giveUpShards(ctx, m) })
+	case me != nil && me.BadDisk && me.Restarting:
+		// If the other disks were bad too, the catalog can commit an attempt long after the node has abandoned it.
+		s.beginBadDisk(func(context.Context) error {
+			s.cancelLeave(m)
+			return errDiskResponds
+		})
 	}
 }
 
@@ -103,7 +111,7 @@ func (s *Shutdown) finishBadDisk(ctx context.Context, err error) {
 		s.storage.logger.Warn("disk is full, failing or hung; this node has given up its shards until it works again")
 		s.stopLocked()
 	default:
-		if !b.reported {
+		if !b.reported && !errors.Is(err, errDiskResponds) {
 			s.storage.logger.Warn("disk is full, failing or hung, but this node cannot give up its shards",
 				"error", err)
 		}

@@ -8,9 +8,10 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// Maintain starts whichever background work is due: a checkpoint, and the removal of outdated data directories.
-// It is called about once a second.
+// Maintain starts whichever background work is due: a check of the store's files, a checkpoint, and the removal of
+// outdated data directories. It is called about once a second.
 func (s *Storage) Maintain(shards *shardtable.Table, commandCount func() uint64) {
+	s.verify()
 	s.checkpointIfDue(shards.List(), commandCount)
 	s.pruneSetAside(shards.Topology.Load())
 }

@@ -49,11 +49,7 @@ func (s *Storage) HoldsSlots(shard, first, count int) bool {
 func (s *Storage) MoveAside() (path string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	path = filepath.Join(s.dir, setAsidePrefix+strconv.FormatInt(s.clock.UnixMilli(), 10))
-	if err := s.disk.Rename(filepath.Join(s.dir, dataDir), path); err != nil {
-		return "", err
-	}
-	fs, err := vfs.LockDir(s.disk, filepath.Join(s.dir, dataDir))
+	path, fs, err := s.replaceDirectory()
 	if err != nil {
 		return "", err
 	}
@@ -71,10 +67,23 @@ func (s *Storage) MoveAside() (path string, err error) {
 	return path, err
 }
 
+// replaceDirectory renames the data directory, and returns its new path and the empty directory in its place.
+func (s *Storage) replaceDirectory() (path string, fs *vfs.LockedDir, err error) {
+	path = filepath.Join(s.dir, setAsidePrefix+strconv.FormatInt(s.clock.UnixMilli(), 10))
+	if err := s.disk.Rename(filepath.Join(s.dir, dataDir), path); err != nil {
+		return "", nil, err
+	}
+	fs, err = vfs.LockDir(s.disk, filepath.Join(s.dir, dataDir))
+	return path, fs, err
+}
+
 // RestartInfo implements cluster.Disk.
 func (s *Storage) RestartInfo() catalog.RestartInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.store == nil { // The data is unreadable.
+		return catalog.RestartInfo{Condition: topology.StoreDamaged}
+	}
 	copies := &s.restored.Copies
 	var logs, commits []catalog.LogPosition
 	for _, log := range slices.Sorted(maps.Keys(copies.Replicas)) {

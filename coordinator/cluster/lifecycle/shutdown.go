@@ -331,6 +331,9 @@ func (s *Shutdown) handOffOrSave(ctx context.Context, h *handoff, m *Member) (re
 	if opts.Now && hasPeers {
 		return nothingHandedOff, 0, nil
 	}
+	if err := s.awaitSecondCopy(ctx, m); err != nil {
+		return nothingHandedOff, 0, saveError{err}
+	}
 	save := !opts.NoSave && (opts.Save || s.saver.HasSavePoints())
 	if save && !hasPeers && s.storage.Durable() { // Like Redis, update the RDB file even if there is a log.
 		if err := s.finalSave(ctx, m); err != nil && !opts.IgnoreSaveError {

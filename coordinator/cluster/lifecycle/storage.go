@@ -36,6 +36,7 @@ type Storage struct {
 	logger        *slog.Logger
 	settings      atomic.Pointer[LogSettings]
 	awaitPoint    func(context.Context) error // see StorageOptions.AwaitRecoveryPoint
+	restoreFiles  func() error                // see StorageOptions.RestoreFiles
 	// Stops the log reader that implements StorageOptions.CommitDelay; may be nil.
 	stopDelay func()
 
@@ -44,6 +45,7 @@ type Storage struct {
 	wg     sync.WaitGroup
 
 	replicas      atomic.Pointer[replication.Manager] // nil until the node has joined
+	verifying     atomic.Bool                         // the store's files are being checked
 	checkpointing atomic.Bool                         // a checkpoint of all shards is running or about to start
 	overdue       atomic.Bool                         // the node has warned about the size of its journal
 	probing       atomic.Bool                         // Probe is using the disk
@@ -71,6 +73,8 @@ type StorageOptions struct {
 	RepairCommand string
 	// AwaitRecoveryPoint is called before a checkpoint deletes log segments; see recovery.Responder.AwaitNewPoint.
 	AwaitRecoveryPoint func(context.Context) error
+	// RestoreFiles is called before a damaged store is rebuilt; see cluster.Cluster.RestoreFiles.
+	RestoreFiles func() error
 	// CommitDelay, if not nil, delays the commit of every change. Tests use it to simulate a disk or a replica.
 	CommitDelay *time.Duration
 	Clock       *clock.Clock
@@ -95,7 +99,7 @@ const (
 func NewStorage(o StorageOptions) (*Storage, error) {
 	s := &Storage{
 		disk: o.Disk, clock: o.Clock, logger: o.Logger, repairCommand: o.RepairCommand,
-		awaitPoint: o.AwaitRecoveryPoint, keepTornWrite: o.KeepTornWrite,
+		awaitPoint: o.AwaitRecoveryPoint, keepTornWrite: o.KeepTornWrite, restoreFiles: o.RestoreFiles,
 	}
 	if o.Clustered {
 		s.bootID = o.Clock.BootID()
@@ -155,7 +159,8 @@ func errLogIgnored(dir string) error {
 }
 
 // Restore opens and locks the data directory, loads its contents, and starts logging to it. progress receives
-// human-readable status messages. onDiskFull is passed on in persist.Options.
+// human-readable status messages. onDiskFull is passed on in persist.Options. After persist.ErrCorrupt, the storage is
+// empty until Salvage has succeeded.
 func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(s.disk, data) {
 		return fmt.Errorf(
@@ -168,11 +173,13 @@ func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 	if err != nil {
 		return fmt.Errorf("--dir %s: %w", s.dir, err)
 	}
-	s.fs = fs
+	s.mu.Lock()
+	s.fs, s.restored = fs, &persist.Restored{}
+	s.mu.Unlock()
 	s.options = persist.Options{
 		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Full: onDiskFull,
-		AwaitRecoveryPoint: s.awaitPoint,
-		BootID:             s.bootID, KeepTornWrite: s.keepTornWrite,
+		AwaitRecoveryPoint: s.awaitPoint, RestoreDirectory: s.restoreDirectory,
+		BootID: s.bootID, KeepTornWrite: s.keepTornWrite,
 		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
 	return s.load(nil)

@@ -62,15 +62,13 @@ func (sy *syncer) hasWaiters() bool {
 func (sy *syncer) notifyWaiters() {
 	var due []func()
 	sy.mu.Lock()
-	if sy.state == stateHealthy {
-		sy.waiters = slices.DeleteFunc(sy.waiters, func(w syncWaiter) bool {
-			durable := w.offset <= sy.durable.Load()
-			if durable {
-				due = append(due, w.f)
-			}
-			return durable
-		})
-	}
+	sy.waiters = slices.DeleteFunc(sy.waiters, func(w syncWaiter) bool {
+		durable := w.offset <= sy.durable.Load()
+		if durable {
+			due = append(due, w.f)
+		}
+		return durable
+	})
 	sy.mu.Unlock()
 	for _, f := range due {
 		f()

@@ -40,9 +40,10 @@ func (b journalBounds) write(fs vfs.FS) error {
 	return vfs.WriteAtomic(fs, boundsName, boundsName+tempSuffix, vfs.Contents(b.encode()))
 }
 
-// readBounds returns the bounds of the directory that has the named files, or the zero value if it has none.
-func readBounds(fs vfs.FS, names []string) (journalBounds, error) {
-	if !slices.Contains(names, boundsName) || !slices.Contains(names, identityName) {
+// readBounds returns the bounds of the directory that has the named files, or the zero value if it has none. id is
+// the directory's ID, or 0 if that is unknown.
+func readBounds(fs vfs.FS, names []string, id uint64) (journalBounds, error) {
+	if !slices.Contains(names, boundsName) {
 		return journalBounds{}, nil
 	}
 	data, err := fs.ReadFile(boundsName)
@@ -57,8 +58,8 @@ func readBounds(fs vfs.FS, names []string) (journalBounds, error) {
 	if !bytes.Equal(data, b.encode()) {
 		return journalBounds{}, corrupt(boundsName, 0, "wrong checksum")
 	}
-	if id, err := fs.ReadFile(identityName); err != nil || !bytes.Equal(id, data[:8]) {
-		return journalBounds{}, err
+	if id != 0 && id != b.directory {
+		return journalBounds{}, nil
 	}
 	return b, nil
 }
@@ -84,7 +85,7 @@ func (b journalBounds) check(segments []segment, end uint64) error {
 func (s *Store) extendBounds(offset uint64) {
 	next := s.bounds
 	next.end = s.syncer.durable.Load()
-	if s.bounds.end > offset || next == s.bounds || s.syncer.syncFailed() {
+	if s.bounds.end > offset || next == s.bounds || s.Damaged() {
 		return
 	}
 	if err := next.write(s.opts.FS); err != nil {

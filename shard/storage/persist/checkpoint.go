@@ -136,17 +136,12 @@ func (s *Store) checkpoint(
 		return checkpoint{}, err
 	}
 	w := &checkpointFile{File: f}
-	healthyCtx, cancel := s.syncer.untilSyncFails(ctx)
-	defer cancel()
-	meta, err := write(healthyCtx, w)
-	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
-		err = ErrSyncFailed
-	}
+	meta, err := write(ctx, w)
 	if err == nil {
 		err = f.Sync()
 	}
 	err = errors.Join(err, f.Close())
-	if err == nil {
+	if err == nil && !s.checkpoints.rebuilding {
 		// A checkpoint must not be ahead of the durable journal, because after a power loss the other shards recover
 		// only to the end of the journal.
 		err = s.SyncTo(meta.Offset)

@@ -13,12 +13,16 @@ import (
 // checkpointState tracks checkpoint rounds. A round takes a checkpoint of every shard.
 type checkpointState struct {
 	running syncutil.LongMutex // held during a round
+	// rebuilding is set if the round began on a damaged store. It is guarded by running.
+	rebuilding bool
 
 	mu    sync.Mutex
 	stats Stats
 	owed  bool // a round is due whatever the journal's size, because of a rollback or an abandoned round
 	// kept is the number of bytes from before its start that the last round has kept for arriving shards.
 	kept int64
+	// needed describes the files that Open would need. It is replaced before any of them is removed.
+	needed *neededFiles
 }
 
 // Stats describes the most recent checkpoint round and log sync.
@@ -46,20 +50,20 @@ func (s *Store) Stats() Stats {
 // checkpointRetryDelay is the minimum time between the start of a failed checkpoint round and the next attempt.
 const checkpointRetryDelay = 10 * time.Second
 
-// CheckpointDue reports whether a checkpoint round should start. A round is due after a failed sync, a rollback or an
+// CheckpointDue reports whether a checkpoint round should start. A round is due after damage, a rollback or an
 // abandoned round, or when the journal is larger than both minBytes and the given percentage of the last round's total
 // size. What that round has kept for arriving shards does not count, because the next round may have to keep it too. A
 // percent of 0 disables the size trigger. No round is due while one is running, or within checkpointRetryDelay of the
 // start of a failed one.
 func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	st := s.Stats()
-	if st.Running || st.Err != nil && time.Since(st.Started) < checkpointRetryDelay {
+	if st.Running || st.Err != nil && !errors.Is(st.Err, ErrDamaged) && time.Since(st.Started) < checkpointRetryDelay {
 		return false
 	}
 	s.checkpoints.mu.Lock()
 	owed, kept := s.checkpoints.owed, s.checkpoints.kept
 	s.checkpoints.mu.Unlock()
-	return owed || s.syncer.syncFailed() || percent > 0 && s.Bytes()-kept > max(minBytes, st.Bytes/100*percent)
+	return owed || s.Damaged() || percent > 0 && s.Bytes()-kept > max(minBytes, st.Bytes/100*percent)
 }
 
 // ErrRunning means that a checkpoint round is already in progress.
@@ -111,32 +115,26 @@ func (s *Store) Checkpoint(
 
 // checkpointAll carries out a round. It returns the number of bytes from before the round that stay in the journal.
 func (s *Store) checkpointAll(ctx context.Context, r *round) (kept int64, err error) {
-	failed := s.syncer.syncFailed() // checked before rotating, so that the last segment is newer than the failure
-	start, err := s.rotate()
+	rebuilding := s.Damaged()
+	s.checkpoints.rebuilding = rebuilding
+	begin := s.rotate
+	if rebuilding {
+		begin = s.beginRebuild
+	}
+	start, err := begin()
 	if err != nil {
 		return 0, err
 	}
-	damaged := false
-	if failed {
-		switch rewriteErr := s.rewriteSegments(); {
-		case rewriteErr == nil:
-			s.finishRecovery(true)
-		case !errors.Is(rewriteErr, ErrCorrupt):
-			return 0, rewriteErr
-		default:
-			damaged = true
-			s.syncer.setState(stateRecovering)
-			// Unless every shard gets a checkpoint, the damaged part of the log is still needed.
-			defer func() { s.finishRecovery(err == nil) }()
-		}
-	}
 	r.neededFrom = start
 	err = r.write(ctx)
-	if err == nil && damaged && r.neededFrom < start { // Open could not read the segments that an arrival needs.
+	if err == nil && rebuilding && r.neededFrom < start { // Open could not read the segments that an arrival needs.
 		err = errNotCovered
 	}
 	if err == nil && s.opts.AwaitRecoveryPoint != nil {
 		err = s.opts.AwaitRecoveryPoint(ctx)
+	}
+	if err == nil && rebuilding {
+		err = s.writeDamageMark(start)
 	}
 	if err != nil {
 		r.discardFrom(0)
@@ -148,9 +146,13 @@ func (s *Store) checkpointAll(ctx context.Context, r *round) (kept int64, err er
 	}
 	// If a shard has left this node, its Closed record must be durable before its checkpoint is removed.
 	s.log.Flush()
+	if rebuilding {
+		return 0, s.finishRebuild(&neededFiles{names, start})
+	}
 	if err := s.SyncTo(s.Offset()); err != nil {
 		return 0, err
 	}
+	s.checkpoints.setNeeded(&neededFiles{names, r.neededFrom})
 	if err := s.removeOldCheckpoints(names); err != nil {
 		return 0, err
 	}

@@ -19,6 +19,8 @@ const (
 	// unsyncedPrefix, followed by a boot ID, is the file's text while the store may acknowledge writes before it has
 	// synced them. If the machine has booted since, the store has lost its tail.
 	unsyncedPrefix = "unsynced in boot "
+	// lostTailText is the file's text once a failed sync has cost such writes. It names no real boot.
+	lostTailText = unsyncedPrefix + "with a failed sync"
 	// repairedText is the file's text after a repair.
 	repairedText = "repaired"
 )
@@ -95,7 +97,7 @@ func (s *Store) updateCondition() {
 	defer f.mu.Unlock()
 	var err error
 	switch {
-	case f.condition != topology.StoreIntact:
+	case f.condition != topology.StoreIntact, s.Damaged():
 	case f.admitted && s.Policy() != Always && s.opts.BootID != "":
 		err = s.allowUnsynced()
 	case f.text != "":
@@ -149,9 +151,6 @@ func (s *Store) forbidUnsynced() error {
 	f.coversUnsynced.Store(s.opts.BootID == "")
 	if err := s.Sync(); err != nil {
 		return err
-	}
-	if s.syncer.syncFailed() {
-		return ErrSyncFailed
 	}
 	if err := s.opts.FS.Remove(conditionName); err != nil {
 		return err

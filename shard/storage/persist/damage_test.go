@@ -5,15 +5,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"reflect"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -76,9 +73,6 @@ func TestDamage(t *testing.T) {
 			if err == nil {
 				_ = store.Close()
 			}
-			if name == "identity" {
-				continue
-			}
 			if !errors.Is(err, persist.ErrCorrupt) && !errors.Is(err, persist.ErrVersion) ||
 				!strings.Contains(err.Error(), name) {
 				t.Fatalf("%s: %v", name, err)
@@ -90,8 +84,7 @@ func TestDamage(t *testing.T) {
 		if err := damaged.Remove(name); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := persist.Open(n.options(damaged)); !errors.Is(err, persist.ErrCorrupt) && name != "identity" &&
-			name != "bounds" {
+		if _, _, err := persist.Open(n.options(damaged)); !errors.Is(err, persist.ErrCorrupt) && name != "bounds" {
 			t.Errorf("without %s: %v", name, err)
 		}
 	}
@@ -158,70 +151,6 @@ func TestPreallocationFailure(t *testing.T) {
 	n.fs.SetFail(nil)
 	await(t, "the store to accept writes", func() bool { return !n.store.Full() })
 	n.RandomOp()
-}
-
-// TestFailedSync verifies that after a failed sync nothing is committed until the log has been rewritten. If the
-// operating system has dropped part of the log, all shards must be checkpointed first.
-func TestFailedSync(t *testing.T) {
-	t.Run("cached", func(t *testing.T) { failSync(t, false) })
-	t.Run("dropped", func(t *testing.T) { failSync(t, true) })
-}
-
-// zeroLogTail zeroes the last bytes of the log.
-func zeroLogTail(fs *vfs.Memory) {
-	names, _ := fs.List()
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
-	b, _ := fs.ReadFile(names[len(names)-1])
-	clear(b[len(b)-24:])
-	fs.SetFile(names[len(names)-1], b)
-}
-
-func failSync(t *testing.T, dropped bool) {
-	n := populatedNode(t, 5)
-	await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() })
-	failed := false
-	n.fs.SetFail(func(op, _ string) error {
-		if op == "sync" && !failed {
-			failed = true
-			return syscall.EIO
-		}
-		return nil
-	})
-	r := n.Log.AddReader(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
-	defer r.Close()
-	committed := n.Log.Committed()
-	n.RandomOp()
-	for n.Log.Last() == committed {
-		n.RandomOp()
-	}
-	n.Log.Flush()
-	await(t, "the sync failure", n.store.Full)
-	if err := n.store.Sync(); !errors.Is(err, persist.ErrSyncFailed) || n.Log.Committed() != committed ||
-		!n.store.CheckpointDue(100, 1<<30) {
-		t.Errorf("Sync() = %v, committed up to %d of %d, CheckpointDue = %v",
-			err, n.Log.Committed(), n.Log.Last(), n.store.CheckpointDue(100, 1<<30))
-	}
-	if dropped {
-		zeroLogTail(n.fs)
-	}
-	if err := n.store.Checkpoint(t.Context(), shard.NewList(n.Shards...), nil, func() uint64 {
-		if dropped && n.Log.Committed() != committed {
-			t.Error("the log was committed before all shards were on disk")
-		}
-		n.RandomOp() // lets sagas finish
-		return 0
-	}); err != nil {
-		t.Fatal(err)
-	}
-	n.Log.Flush()
-	await(t, "the log to be committed again", func() bool {
-		return n.Log.Committed() == n.Log.Last() && !n.store.Full()
-	})
-	n.committed = n.Log.Last()
-	old := n.store
-	n.fs = n.fs.AfterPowerLoss(1)
-	n.start()
-	_ = old.Close()
 }
 
 // TestRepair verifies that Repair removes the damaged data, preserves the rest, and keeps the damaged files.

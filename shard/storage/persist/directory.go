@@ -15,8 +15,8 @@ import (
 
 // storeFileName matches the names of all files that a Store creates.
 var storeFileName = regexp.MustCompile(
-	`^(LOCK|identity|bounds|condition|[0-9a-f]{16}\.log|\d{4}-[prb]\d+((-[0-9a-f]{16}){2}\.checkpoint)?)` +
-		`(\.new|\.damaged)?$`)
+	`^(LOCK|identity|bounds|condition|[0-9a-f]{16}\.(log|mark)|` +
+		`\d{4}-[prb]\d+((-[0-9a-f]{16}){2}\.checkpoint)?)(\.new|\.damaged)?$`)
 
 // CreatedAt returns when a Store was first opened in dir. ok is false if that has never happened.
 func CreatedAt(disk vfs.Disk, dir string) (at time.Time, ok bool) {

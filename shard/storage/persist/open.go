@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/framing"
 	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Restored is the state that Open recovered from disk.
@@ -40,17 +42,30 @@ func Open(opts Options) (*Store, *Restored, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l, restored := &loader{opts: opts, rollbacks: newRollbacks(opts.Limits)}, &Restored{}
+	id, err := loadOrCreateID(opts.FS, names)
+	if err != nil {
+		return nil, nil, err
+	}
+	bounds, err := readBounds(opts.FS, names, id)
+	if err != nil {
+		return nil, nil, err
+	}
+	files := splitAtMarks(names, bounds)
+	names = files.valid
+	if err := resyncTail(opts.FS, names, bounds); err != nil {
+		return nil, nil, err
+	}
+	l, restored := &loader{opts: opts, bounds: bounds, rollbacks: newRollbacks(opts.Limits)}, &Restored{ID: id}
 	for err = l.load(names, restored); errors.Is(err, errStartOver); err = l.load(names, restored) {
 		restored.Close()
 		names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, tempSuffix) })
-		l = &loader{opts: opts, rollbacks: l.rollbacks}
+		l = &loader{opts: opts, bounds: bounds, rollbacks: l.rollbacks}
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	var s *Store
-	if restored.ID, err = loadOrCreateID(opts.FS, names); err == nil {
+	if err = l.settleMarks(files); err == nil {
 		s, err = l.startStore(restored.ID)
 	}
 	if err != nil {
@@ -60,9 +75,9 @@ func Open(opts Options) (*Store, *Restored, error) {
 	return s, restored, nil
 }
 
-// startStore returns a Store that continues the journal, once all that has been loaded is durable.
+// startStore returns a Store that continues the journal.
 func (l *loader) startStore(id uint64) (*Store, error) {
-	if err := l.makeDurable(); err != nil {
+	if err := l.releaseReserved(); err != nil {
 		return nil, err
 	}
 	s, err := start(l, id)
@@ -75,16 +90,24 @@ func (l *loader) startStore(id uint64) (*Store, error) {
 	return s, nil
 }
 
-// makeDurable syncs the segments that the previous incarnation may not have synced, or whose sync may have failed,
-// because everything written from now on depends on their contents.
-func (l *loader) makeDurable() error {
-	for i, seg := range l.segments {
-		if i+1 == len(l.segments) || l.segments[i+1].start > l.durable {
-			if err := l.opts.FS.Resync(seg.name(), 0); err != nil {
+// resyncTail writes the segments again that the previous incarnation may not have synced, or whose sync may have
+// failed. It does so before they are read, because data that is only in the operating system's cache can disappear at
+// any moment. names must be sorted.
+func resyncTail(fs vfs.FS, names []string, bounds journalBounds) error {
+	for _, name := range slices.Backward(names) {
+		if start, ok := parseOffsetName(segmentPattern, name); ok {
+			if err := fs.Resync(name, 0); err != nil || start <= bounds.end {
 				return err
 			}
 		}
-		if seg.size >= int64(magicBytes) { // release any space that a crashed process left reserved
+	}
+	return nil
+}
+
+// releaseReserved releases any space that a crashed process has left reserved.
+func (l *loader) releaseReserved() error {
+	for _, seg := range l.segments {
+		if seg.size >= int64(magicBytes) {
 			if err := l.opts.FS.Truncate(seg.name(), seg.size); err != nil {
 				return err
 			}
@@ -106,7 +129,6 @@ type loader struct {
 	hasOwnEntry bool   // an entry of the node's own log has been read
 	rollbacks   rollbacks
 	pastLimit   map[topology.IncarnationID]bool // the logs whose entries are being skipped
-	durable     uint64                          // highest offset that any frame records as synced
 	truncated   int64
 	progress    progress
 
@@ -139,9 +161,6 @@ func (l *loader) load(names []string, restored *Restored) (err error) {
 	if err := l.checkOwnLimit(names); err != nil {
 		return err
 	}
-	if l.bounds, err = readBounds(l.opts.FS, names); err != nil {
-		return err
-	}
 	if l.conditionText, err = readCondition(l.opts.FS, names); err != nil {
 		return err
 	}
@@ -156,7 +175,8 @@ func (l *loader) find(names []string) error {
 	l.checkpoints = map[checkpointKey]checkpointID{}
 	for _, name := range names {
 		if strings.HasSuffix(name, tempSuffix) {
-			if err := l.opts.FS.Remove(name); err != nil {
+			// Creating the identity has consumed any temporary file of its own.
+			if err := l.opts.FS.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
 			continue
@@ -166,9 +186,8 @@ func (l *loader) find(names []string) error {
 			id.offset >= l.checkpoints[id.checkpointKey].offset {
 			l.checkpoints[id.checkpointKey] = id
 		}
-		var seg segment
-		if _, err := fmt.Sscanf(name, "%016x.log", &seg.start); err == nil && seg.name() == name {
-			l.segments = append(l.segments, seg)
+		if start, ok := parseOffsetName(segmentPattern, name); ok {
+			l.segments = append(l.segments, segment{start: start})
 		}
 	}
 	slices.SortFunc(l.segments, func(a, b segment) int { return int(int64(a.start - b.start)) })
@@ -363,7 +382,6 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 		if next, err = f.next(); err != nil {
 			break
 		}
-		l.durable = max(l.durable, next.Durable)
 		e, ok := parseEntry(next.Body)
 		if !ok || next.End < l.end+e.size() || next.End > l.end+e.size() && e.Kind != kindGap {
 			return false, corrupt(f.name, f.offset, "malformed or misplaced entry")

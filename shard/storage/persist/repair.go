@@ -2,6 +2,7 @@ package persist
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -37,7 +38,7 @@ func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	if err != nil || dryRun {
 		return damage, err
 	}
-	if slices.ContainsFunc(damage, func(d Damage) bool { return d.File != boundsName }) {
+	if slices.ContainsFunc(damage, func(d Damage) bool { return d.File != boundsName && d.File != identityName }) {
 		if err := writeCondition(fs, repairedText); err != nil {
 			return nil, err
 		}
@@ -51,6 +52,9 @@ func repairFiles(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	if err != nil {
 		return nil, err
 	}
+	if names, err = r.repairMetadata(names); err != nil {
+		return r.damage, err
+	}
 	l := &loader{opts: Options{FS: fs}}
 	names = slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, tempSuffix) })
 	if err := l.find(names); err != nil {
@@ -62,7 +66,7 @@ func repairFiles(fs vfs.FS, dryRun bool) ([]Damage, error) {
 		}
 	}
 	slices.SortFunc(r.damage, func(a, b Damage) int { return strings.Compare(a.File, b.File) })
-	if err := r.repairJournalAndBounds(l.segments, names); err != nil {
+	if err := r.repairJournalAndBounds(l.segments); err != nil {
 		return r.damage, err
 	}
 	if dryRun {
@@ -75,10 +79,49 @@ type repair struct {
 	fs     vfs.FS
 	dryRun bool
 	damage []Damage
+	// bounds is the zero value if the file is missing, or if boundsUnreadable is set.
+	bounds           journalBounds
+	boundsUnreadable bool
 	// lastCheckpoint is the highest offset of any checkpoint. The journal must continue from there.
 	lastCheckpoint uint64
 	// neededFrom is the offset at which the journal must start, or math.MaxUint64 if the directory needs none.
 	neededFrom uint64
+}
+
+// repairMetadata reads the bounds, restores the identity from them if necessary, and removes what a rebuild has left
+// behind. It returns the names of the remaining files.
+func (r *repair) repairMetadata(names []string) (valid []string, err error) {
+	id, err := loadID(r.fs, names)
+	badID := errors.Is(err, ErrCorrupt)
+	if err != nil && !badID {
+		return nil, err
+	}
+	r.bounds, err = readBounds(r.fs, names, id)
+	if r.boundsUnreadable = errors.Is(err, ErrCorrupt); err != nil && !r.boundsUnreadable {
+		return nil, err
+	}
+	if badID && r.bounds.directory != 0 {
+		r.damage = append(r.damage, Damage{identityName, "no data is lost, because the ID has a second copy"})
+	} else if badID {
+		r.damage = append(r.damage, Damage{identityName, "the ID is lost, so the cluster will not accept this data"})
+	}
+	files := splitAtMarks(names, r.bounds)
+	if r.dryRun {
+		return files.valid, nil
+	}
+	if badID {
+		if err := writeID(r.fs, cmp.Or(r.bounds.directory, newID())); err != nil {
+			return nil, err
+		}
+	}
+	if err := removeDurably(r.fs, files.void); err != nil {
+		return nil, err
+	}
+	// The marks of a finished rebuild would void its checkpoints if the bounds were set aside. Open needs the others.
+	return files.valid, removeDurably(r.fs, slices.DeleteFunc(files.marks, func(name string) bool {
+		offset, _ := parseOffsetName(markPattern, name)
+		return offset >= r.bounds.end
+	}))
 }
 
 // intactFrames returns the readable frames of a file and the number of unreadable bytes between them. sequential means
@@ -182,12 +225,8 @@ func (r *repair) replace(name string, write func(w *checkpointFile) error) error
 }
 
 // repairJournalAndBounds repairs the journal, and sets its bounds aside if they are unreadable or no longer true.
-func (r *repair) repairJournalAndBounds(segments []segment, names []string) error {
-	bounds, err := readBounds(r.fs, names)
-	unreadable := errors.Is(err, ErrCorrupt)
-	if err != nil && !unreadable {
-		return err
-	}
+func (r *repair) repairJournalAndBounds(segments []segment) error {
+	bounds, unreadable := r.bounds, r.boundsUnreadable
 	if bounds.directory != 0 {
 		r.neededFrom = min(r.neededFrom, bounds.start)
 	}

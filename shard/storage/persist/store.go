@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -63,6 +64,9 @@ type Options struct {
 	// AwaitRecoveryPoint, if not nil, blocks until the log written so far is covered by a recovery point, so that
 	// Limits will never name an earlier position.
 	AwaitRecoveryPoint func(context.Context) error
+	// RestoreDirectory, if not nil, is called before a damaged store is rebuilt. It must recreate the directory of FS
+	// if that has been deleted.
+	RestoreDirectory func() error
 	// Limits makes Open roll logs back permanently, each to the given position, which must be the end of a record.
 	// New records of the node's own log still get positions after those that were discarded.
 	Limits map[topology.IncarnationID]uint64
@@ -84,6 +88,7 @@ type Store struct {
 	condition   conditionFile
 	writeTimer  delayTimer    // measures the disk operations under mu
 	bounds      journalBounds // guarded by syncer.syncMu
+	identity    io.ReadCloser // the open identity file, guarded by syncer.syncMu; see Verify
 
 	mu       syncutil.LongMutex // held during writes
 	segments []segment          // the last one is being written
@@ -107,7 +112,9 @@ type segment struct {
 	arrivals []Arrival
 }
 
-func (s segment) name() string { return fmt.Sprintf("%016x.log", s.start) }
+const segmentPattern = "%016x.log"
+
+func (s segment) name() string { return fmt.Sprintf(segmentPattern, s.start) }
 
 // Full reports whether the disk is out of space or a write or sync has failed. If so, writes must be rejected before
 // they are executed.
@@ -136,6 +143,13 @@ func start(l *loader, id uint64) (*Store, error) {
 	if err := opts.FS.SyncDir(); err != nil {
 		return nil, err
 	}
+	if err := s.openIdentity(); err != nil {
+		return nil, err
+	}
+	s.checkpoints.needed = &neededFiles{}
+	for _, c := range l.checkpoints { // iteration order does not matter
+		s.checkpoints.needed.checkpoints = append(s.checkpoints.needed.checkpoints, c.name())
+	}
 	s.bounds = journalBounds{directory: id, start: s.segments[0].start}
 	s.log.StartAt(s.position)
 	s.reader = s.log.AddReader(s.consume)
@@ -163,9 +177,10 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	if err := s.startSegment(); err != nil {
 		return 0, err
 	}
-	if err := fs.SyncDir(); err != nil {
+	if err := cmp.Or(fs.SyncDir(), s.openIdentity()); err != nil {
 		return 0, err
 	}
+	s.checkpoints.setNeeded(&neededFiles{})
 	s.bounds = journalBounds{directory: id, start: s.end}
 	return id, s.write(s.positionEntry()) // Replicas will expect the log to reach this position.
 }
@@ -200,7 +215,7 @@ func (s *Store) startSegment() error {
 func (s *Store) reserve() {
 	last := &s.segments[len(s.segments)-1]
 	hasSpace := s.reserved-last.size >= reserveBelow && !s.doubtsSpace
-	if s.failed.err != nil || s.syncer.syncFailed() || hasSpace && !s.full.Load() {
+	if s.failed.err != nil || s.Damaged() || hasSpace && !s.full.Load() {
 		return
 	}
 	var err error
@@ -258,12 +273,12 @@ func (s *Store) Offset() uint64 {
 }
 
 // commitWritten commits the log up to the written position or, if the policy requires a sync first, wakes the syncer.
-// It commits nothing until the store has recovered from a failed sync.
+// It commits nothing while the store is damaged.
 func (s *Store) commitWritten(r *changelog.Reader) {
 	switch {
 	case s.syncsFirst():
 		s.syncer.wake()
-	case !s.syncer.syncFailed():
+	case !s.Damaged():
 		r.Commit(s.position)
 	}
 }
@@ -317,11 +332,13 @@ func (s *Store) Close() error {
 	s.reader.Close()
 	s.syncer.syncMu.Lock()
 	s.extendBounds(s.syncer.durable.Load())
+	_ = s.identity.Close() // It was only read.
 	s.syncer.syncMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failed.err != nil {
-		return s.failed.err
+	if err := s.failure(); err != nil {
+		closeAll(append(s.syncer.takeRetired(), s.file))
+		return err
 	}
 	if err := s.writeCloseMarker(); err != nil {
 		return err
@@ -360,8 +377,8 @@ func (s *Store) Bytes() (size int64) {
 	return size
 }
 
-// rotate starts a new segment, unless the current segment is empty and no sync has failed. It returns the starting
-// offset of the last segment. That segment states the log's position, so the earlier ones are not needed for it.
+// rotate starts a new segment, unless the current segment is empty and the store is not damaged. It returns the
+// starting offset of the last segment. That states the log's position, so the earlier ones are not needed for it.
 func (s *Store) rotate() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -369,7 +386,7 @@ func (s *Store) rotate() (uint64, error) {
 		return 0, s.failed.err
 	}
 	start := s.end
-	if s.segments[len(s.segments)-1].start != start || s.syncer.syncFailed() {
+	if s.segments[len(s.segments)-1].start != start || s.Damaged() {
 		if err := s.startSegment(); err != nil {
 			s.doubtsSpace = true
 			s.reserve()

@@ -1,6 +1,8 @@
 package persist
 
 import (
+	"errors"
+	"io/fs"
 	"slices"
 	"time"
 )
@@ -52,28 +54,38 @@ func (s *Store) Failed() bool {
 
 // failure returns the error from which the store has yet to recover, or nil. The caller must hold s.mu.
 func (s *Store) failure() error {
-	if s.failed.err == nil && s.syncer.syncFailed() {
-		return ErrSyncFailed
+	if s.failed.err == nil && s.Damaged() {
+		return ErrDamaged
 	}
 	return s.failed.err
+}
+
+// reopenSegment prepares the journal for the write that follows a failed one. The caller must hold s.mu.
+func (s *Store) reopenSegment() error {
+	last := s.segments[len(s.segments)-1]
+	err := s.opts.FS.Truncate(last.name(), last.size) // drop any partially written frame
+	if errors.Is(err, fs.ErrNotExist) && s.Damaged() {
+		return s.startSegment()
+	} else if err != nil {
+		return err
+	}
+	file, err := s.opts.FS.Append(last.name())
+	if err != nil {
+		return err
+	}
+	s.syncer.retire(s.file)
+	s.file, s.reserved = file, 0
+	return nil
 }
 
 // retry writes the buffered entries and reports whether all of them were written.
 func (s *Store) retry() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	last := s.segments[len(s.segments)-1]
-	if err := s.opts.FS.Truncate(last.name(), last.size); err != nil { // drop any partially written frame
+	if err := s.reopenSegment(); err != nil {
 		s.failed.err = err
 		return false
 	}
-	file, err := s.opts.FS.Append(last.name())
-	if err != nil {
-		s.failed.err = err
-		return false
-	}
-	s.syncer.retire(s.file)
-	s.file, s.reserved = file, 0
 	for len(s.failed.entries) > 0 {
 		e := s.failed.entries[0]
 		if err := s.write(e); err != nil {

@@ -19,6 +19,8 @@ type FS interface {
 	// Open opens a file for reading.
 	Open(name string) (io.ReadCloser, error)
 	ReadFile(name string) ([]byte, error)
+	// Names reports whether name still refers to f, which Open has returned.
+	Names(name string, f io.ReadCloser) (bool, error)
 	// List returns the names of all files, sorted.
 	List() ([]string, error)
 	Rename(from, to string) error
@@ -104,6 +106,35 @@ func LockDir(disk Disk, path string) (*LockedDir, error) {
 	return &LockedDir{directory{disk, path}, f}, nil
 }
 
+// Relock creates and locks the directory again if it has been deleted or replaced. It fails if the path now leads to
+// another file system, because files that are written there disappear when the original one is mounted again.
+func (d *LockedDir) Relock() error {
+	if same, err := d.Names(lockName, d.lock); same || err != nil {
+		return err
+	}
+	original, err := d.lock.Stat()
+	if err != nil {
+		return err
+	}
+	ancestor, err := d.disk.Stat(d.dir)
+	for path := d.dir; errors.Is(err, fs.ErrNotExist) && path != filepath.Dir(path); {
+		path = filepath.Dir(path)
+		ancestor, err = d.disk.Stat(path)
+	}
+	if err != nil {
+		return err
+	}
+	if !sameDevice(original, ancestor) {
+		return fmt.Errorf("the file system that held %s is no longer mounted there", d.dir)
+	}
+	next, err := LockDir(d.disk, d.dir)
+	if err != nil {
+		return err
+	}
+	d.lock, next.lock = next.lock, d.lock
+	return next.Close()
+}
+
 // Close unlocks the directory.
 func (d *LockedDir) Close() error { return d.lock.Close() }
 
@@ -133,6 +164,24 @@ func (d directory) Open(name string) (io.ReadCloser, error) { return Open(d.disk
 
 // ReadFile implements FS.
 func (d directory) ReadFile(name string) ([]byte, error) { return ReadFile(d.disk, d.path(name)) }
+
+// Names implements FS.
+func (d directory) Names(name string, f io.ReadCloser) (bool, error) {
+	open, err := f.(Handle).Stat()
+	if err != nil {
+		return false, err
+	}
+	named, err := d.disk.Stat(d.path(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	if file, inMemory := open.Sys().(*inode); inMemory {
+		return named.Sys() == file, nil
+	}
+	return os.SameFile(open, named), nil
+}
 
 // List implements FS.
 func (d directory) List() ([]string, error) {

@@ -4,6 +4,7 @@ package vfs
 
 import (
 	"errors"
+	"io/fs"
 	"syscall"
 )
 
@@ -14,4 +15,10 @@ func (f file) Lock() error {
 		return ErrInUse
 	}
 	return err
+}
+
+// sameDevice reports whether two files are on one file system.
+func sameDevice(a, b fs.FileInfo) bool {
+	first, ok := a.Sys().(*syscall.Stat_t)
+	return !ok || first.Dev == b.Sys().(*syscall.Stat_t).Dev
 }

@@ -187,13 +187,14 @@ type fileInfo struct {
 	size     int64
 	mode     fs.FileMode
 	modified time.Time
+	file     *inode
 }
 
-func (n *inode) info(name string) fs.FileInfo { return fileInfo{name, n.size(), n.mode, n.modified} }
+func (n *inode) info(name string) fs.FileInfo { return fileInfo{name, n.size(), n.mode, n.modified, n} }
 
 func (i fileInfo) Name() string       { return i.name }
 func (i fileInfo) Size() int64        { return i.size }
 func (i fileInfo) Mode() fs.FileMode  { return i.mode }
 func (i fileInfo) ModTime() time.Time { return i.modified }
 func (i fileInfo) IsDir() bool        { return i.mode.IsDir() }
-func (i fileInfo) Sys() any           { return nil }
+func (i fileInfo) Sys() any           { return i.file }

@@ -44,6 +44,9 @@ type Config struct {
 	// Observe, if set, is called when the leader, role, term or configuration changes. It runs on the runner's
 	// goroutine and must not block.
 	Observe func(consensus.Status)
+	// RetrySave, if set, is called after each wal.ErrDisk. If it returns true, the runner continues as if the disk were
+	// slow, and saves again. Otherwise it stops.
+	RetrySave func(error) bool
 }
 
 // Runner runs one consensus node. It is safe for concurrent use.
@@ -60,6 +63,7 @@ type Runner struct {
 	saved    chan error // receives the result of the save in progress; nil if there is none
 
 	stopping atomic.Bool
+	retrying atomic.Bool // see DiskFailing
 	lost     atomic.Int64
 	refused  atomic.Int64
 }
@@ -226,10 +230,14 @@ func (r *Runner) Refused() int64 { return r.refused.Load() }
 
 // Stop stops the runner and waits for it to exit. It does not close the log.
 func (r *Runner) Stop() {
+	r.requestStop()
+	<-r.done
+}
+
+func (r *Runner) requestStop() {
 	if r.stopping.CompareAndSwap(false, true) {
 		close(r.stop)
 	}
-	<-r.done
 }
 
 // Replayed returns a channel that is closed once the node has applied the entries that it knew to be committed when it
@@ -337,7 +345,7 @@ func (r *Runner) processReady() error {
 		if len(rd.Save) > 0 {
 			saved := make(chan error, 1)
 			r.saved = saved
-			go func() { saved <- r.cfg.Log.Save(rd.Save...) }()
+			go func() { saved <- r.save(rd.Save) }()
 		}
 		r.publish()
 		if rd.Changed && r.cfg.Observe != nil {
@@ -351,9 +359,32 @@ func (r *Runner) processReady() error {
 	return nil
 }
 
+// saveRetryDelay is the pause after a failed save.
+const saveRetryDelay = time.Second
+
+// save saves updates. It tries again for as long as Config.RetrySave allows and the runner runs.
+func (r *Runner) save(updates []wal.Update) error {
+	defer r.retrying.Store(false)
+	err := r.cfg.Log.Save(updates...)
+	for errors.Is(err, wal.ErrDisk) && r.cfg.RetrySave != nil && r.cfg.RetrySave(err) {
+		r.retrying.Store(true)
+		select {
+		case <-r.stop:
+			return err
+		case <-time.After(saveRetryDelay):
+		}
+		err = r.cfg.Log.Save()
+	}
+	return err
+}
+
+// DiskFailing reports whether a save has failed and is being retried.
+func (r *Runner) DiskFailing() bool { return r.retrying.Load() }
+
 // finishSaving waits for the save in progress. Unless the runner has failed, it also saves the rest, so that the log
 // has every entry that was applied.
 func (r *Runner) finishSaving() {
+	r.requestStop() // This ends the retries of a failed save.
 	if r.saved != nil {
 		r.err = cmp.Or(r.err, <-r.saved)
 	}

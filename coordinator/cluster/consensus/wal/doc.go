@@ -10,5 +10,5 @@
 // No frame vouches for the last sync before a crash, so a flipped bit in that data is indistinguishable from a torn
 // write.
 //
-// After a failed write or sync, the state of the disk is unknown, so the log rejects all writes until it is reopened.
+// After a failed write or sync, the state of the disk is unknown, so the next write starts a new file too.
 package wal

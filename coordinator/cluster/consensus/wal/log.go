@@ -14,6 +14,8 @@ import (
 const (
 	fileName = "raft.wal"
 	tempName = fileName + ".new"
+	// SetAsideName is the name under which SetAside keeps an unreadable log.
+	SetAsideName = fileName + ".damaged"
 	// magic is the start of the file. Its last byte is the format version.
 	magic = "troupe\x03\x01"
 
@@ -27,17 +29,22 @@ const (
 	flushThreshold = 256 << 10
 )
 
+// ErrDisk means that a write or a sync has failed.
+var ErrDisk = errors.New("wal: cannot write the log")
+
 // Log is a node's write-ahead log. It is safe for concurrent use.
 type Log struct {
 	dir       vfs.FS
 	truncated int64 // see Truncated
 
 	mu    syncutil.LongMutex // held during writes and syncs
-	err   error              // the first failure, or ErrClosed
+	err   error              // ErrClosed, or a failure other than ErrDisk
 	state State              // includes the buffered updates
 	file  vfs.File
 	buf   []byte // the frames that have not been written; all earlier ones are durable
 	end   uint64 // the offset of the end of buf in the log
+	// damaged is set while the contents of the file are unknown. The next flush then replaces it.
+	damaged bool
 }
 
 // Truncated returns the size of the torn write that Open discarded, in bytes.
@@ -62,7 +69,8 @@ func (l *Log) Load() (State, error) {
 
 // Save adds updates to the log, and syncs it at most once. The log retains the data of the snapshots and the entries,
 // because it writes them again with the next snapshot, so the caller must not modify them. An invalid update is
-// rejected, and neither it nor the later ones have any effect.
+// rejected, and neither it nor the later ones have any effect. After ErrDisk the updates stay in memory, and are
+// durable once a later call has succeeded, which needs no updates of its own.
 func (l *Log) Save(updates ...Update) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,17 +92,27 @@ func (l *Log) Save(updates ...Update) error {
 		return l.err
 	case rewrite:
 		return cmp.Or(l.failOn(l.rewrite()), invalid)
-	case sync || len(l.buf) >= flushThreshold:
+	case sync || l.damaged || len(l.buf) >= flushThreshold:
 		return cmp.Or(l.failOn(l.flush()), invalid)
 	}
 	return invalid
+}
+
+// Rewrite replaces the file with the state in memory, for example because the file has been deleted.
+func (l *Log) Rewrite() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err != nil {
+		return l.err
+	}
+	return l.failOn(l.rewrite())
 }
 
 // Clear durably empties the log. It appends a record instead of starting a new file, so that it works on a full disk.
 func (l *Log) Clear() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.err != nil || l.state.Empty() {
+	if l.err != nil || l.state.Empty() && !l.damaged {
 		return l.err
 	}
 	l.state = State{}
@@ -113,16 +131,18 @@ func (l *Log) Close() error {
 	if err == nil {
 		err = l.failOn(l.append(kindUpdate, &State{}))
 	}
-	if err == nil {
-		l.err = ErrClosed
-	}
+	l.err = cmp.Or(l.err, ErrClosed)
 	return errors.Join(err, l.closeFile())
 }
 
-// failOn makes the log reject all further writes if err is not nil. It returns the log's error.
+// failOn records the result of a write, and returns the error for the caller.
 func (l *Log) failOn(err error) error {
-	if err != nil {
+	l.damaged = err != nil
+	switch {
+	case errors.Is(err, ErrTooLarge):
 		l.err = fmt.Errorf("wal: %w", err)
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrDisk, err)
 	}
 	return l.err
 }
@@ -148,6 +168,9 @@ func (l *Log) buffer(kind byte, s *State) error {
 
 // flush writes and syncs the buffered frames.
 func (l *Log) flush() error {
+	if l.damaged {
+		return l.rewrite()
+	}
 	if len(l.buf) == 0 {
 		return nil
 	}

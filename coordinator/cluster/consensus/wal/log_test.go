@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/storage/framing"
@@ -268,8 +269,8 @@ func TestFullDisk(t *testing.T) {
 }
 
 // TestFailedSyncIsFinal verifies that the log rejects all writes after a failed sync.
-func TestFailedSyncIsFinal(t *testing.T) {
-	fs, broken := vfs.NewMemory(), errors.New("broken disk")
+func TestFailedSyncIsRepairedFromMemory(t *testing.T) {
+	fs, broken := vfs.NewMemory(), syscall.EIO
 	l := open(t, fs)
 	fail := true
 	fs.Fail = func(op, _ string) error {
@@ -282,12 +283,17 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	if err := l.Save(u); !errors.Is(err, broken) {
 		t.Fatal(err)
 	}
-	fail = false
-	if err := l.Save(u); !errors.Is(err, broken) {
+	if err := l.Save(Update{Entries: entries(1, 2, 2)}); !errors.Is(err, ErrDisk) {
 		t.Fatal(err)
 	}
-	if err := l.Close(); !errors.Is(err, broken) {
+	fail = false
+	if err := l.Save(); err != nil {
 		t.Fatal(err)
+	}
+	for seed := range uint64(20) {
+		if s := load(t, open(t, fs.AfterPowerLoss(seed))); len(s.Entries) != 2 {
+			t.Errorf("seed %d: the entries are %v after a power loss", seed, s.Entries)
+		}
 	}
 }
 

@@ -31,6 +31,9 @@ func Open(dir vfs.FS) (*Log, error) {
 	return l, nil
 }
 
+// SetAside renames the log in dir, which Open has found to be corrupt, so that the next Open creates an empty one.
+func SetAside(dir vfs.FS) error { return dir.Rename(fileName, SetAsideName) }
+
 // replay reconstructs the state from the contents of the file, and measures a torn write at its end. The first frame
 // cannot be torn, because it was synced before the file got its name.
 func (l *Log) replay(file []byte) error {
