@@ -36,6 +36,7 @@ install_test_programs() {
   step "from Debian: Redis 7.0 for the tests with an old server, client libraries and Chromium"
   from_debian redis-server redis-tools gcc iproute2 python3-redis python3-rq php-cli php-redis chromium strace
   type node npm >/dev/null 2>&1 || from_debian nodejs npm
+  from_debian nginx libnginx-mod-nchan
   from_debian prometheus # for promtool
   redis-server --version
   export TROUPE_REQUIRE_REDIS=1 TROUPE_REQUIRE_CLIENTS=1

@@ -1,8 +1,8 @@
 // Package apps runs third-party software against one node of a three-node cluster and against redis-server, and
 // compares the results.
 //
-// The Lua debugger is tested with redis-cli --ldb. A phpredis program runs if PHP has that extension; set
-// TROUPE_REQUIRE_CLIENTS=1 to fail if it is missing. The asynq and go-redis test suites are fetched as Go modules and
+// The Lua debugger is tested with redis-cli --ldb. phpredis and Nchan are tested if they are installed; set
+// TROUPE_REQUIRE_CLIENTS=1 to fail if one is missing. The asynq and go-redis test suites are fetched as Go modules and
 // take several minutes, so they run only on request, as in CI:
 //
 //	go test ./bench/conformance/apps -v -suites -timeout 30m

@@ -175,8 +175,8 @@ func TestThreeNodeClusterReplies(t *testing.T) {
 	}
 }
 
-// ROLE, INFO and CLUSTER REPLICAS list the node's in-sync replicas. WAIT and min-replicas-to-write use the smallest
-// replica count of any primary.
+// ROLE, INFO and CLUSTER REPLICAS list the node's in-sync replicas only in cluster mode. WAIT and min-replicas-to-write
+// use the smallest replica count of any primary.
 func TestReplicaCounts(t *testing.T) {
 	node, _ := startWithFakeCluster(t)
 	applyChange := func(change func(topo *topology.Topology)) {
@@ -202,9 +202,10 @@ func TestReplicaCounts(t *testing.T) {
 		topo.Assignments[3].InSync = topology.MemberSet{3}
 	})
 	c, clusterMode := servertest.Dial(t, node), servertest.DialAt(t, node.ClusterModeAddr())
-	c.Expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)
+	c.Expect("ROLE", `["master" :0 []]`)
+	c.Match("INFO replication", `connected_slaves:0\\r\\ntroupe_`)
 	clusterMode.Expect("ROLE", `["master" :0 [["10.0.0.2" "7002" "0"]]]`)
-	c.Match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,`+
+	clusterMode.Match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=7002,state=online,offset=0,`+
 		`lag=0\\r\\n.*troupe_replicas_in_sync:1`)
 	clusterMode.Expect("CLUSTER REPLICAS "+nodeID(1),
 		`["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+nodeID(1)+` 0 0 7 connected"]`)

@@ -3,7 +3,6 @@ package cluster
 import (
 	"strconv"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
@@ -12,8 +11,8 @@ import (
 // ROLE maps Troupe's topology to Redis roles as follows:
 //
 //   - Every node is a master, because it is the primary of its own shards.
-//   - A node's replicas are the nodes that hold an in-sync replica of all of its shards. A write is acknowledged once
-//     all of them have received it. These nodes also report themselves as masters.
+//   - In cluster mode, a node's replicas are the nodes that hold an in-sync replica of all of its shards. These nodes
+//     also report themselves as masters, so standalone clients are not told about them.
 //   - A downstream Redis server is reported as a replica of the node that it is connected to.
 //   - While the cluster imports from an upstream server, every node reports itself as a replica.
 
@@ -43,7 +42,7 @@ func (h *handlers) role(s *session.Session, r *session.LocalCall) {
 	last, committed := info.LogOffsets(s.Conn.Log())
 	downstream, _ := h.exporter.Status()
 	_, last = info.ReportedStream(downstream, last)
-	inSync := inSyncReplicas(s)
+	inSync := info.ListedReplicas(s.Server.Topology.Load(), s.Port)
 	r.Out.Array(3)
 	r.Out.BulkString("master")
 	r.Out.Int(last)
@@ -60,10 +59,4 @@ func (h *handlers) role(s *session.Session, r *session.LocalCall) {
 		r.Out.BulkString(strconv.Itoa(advertisedPort(s, m)))
 		r.Out.BulkString(strconv.FormatInt(committed, 10))
 	}
-}
-
-// inSyncReplicas returns the members that hold in-sync replicas of this node's shards.
-func inSyncReplicas(s *session.Session) []*topology.Member {
-	topo := s.Server.Topology.Load()
-	return topo.InSyncReplicas(topo.Self)
 }

@@ -1,11 +1,14 @@
 package info
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -14,7 +17,7 @@ var noReplID = strings.Repeat("0", 40)
 
 func replicationSection(w *infoReport) {
 	topo := w.srv.Topology.Load()
-	inSync := topo.InSyncReplicas(topo.Self)
+	inSync := ListedReplicas(topo, w.port)
 	last, committed := LogOffsets(w.log)
 	downstream, _ := w.node.Exporter.Status()
 	id, last := ReportedStream(downstream, last)
@@ -28,8 +31,9 @@ func replicationSection(w *infoReport) {
 			c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
 	}
 	for i, m := range inSync {
+		port := cmp.Or(m.ClusterModePort, m.ClientPort)
 		w.field("slave"+strconv.Itoa(len(downstream)+i),
-			fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
+			fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, port, committed))
 	}
 	if c := w.srv.Membership.Cluster(); c != nil {
 		st, hasRecoveryPoint := c.ReplicationStats(), 0
@@ -57,6 +61,15 @@ func replicationSection(w *infoReport) {
 		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen",
 		0,
 	)
+}
+
+// ListedReplicas returns the nodes that INFO and ROLE list as this node's replicas on a port. A standalone client gets
+// none, because it sees the cluster as one server, and would find a second master if it connected to one of them.
+func ListedReplicas(topo *topology.Topology, port *session.Port) []*topology.Member {
+	if !port.ClusterMode {
+		return nil
+	}
+	return topo.InSyncReplicas(topo.Self)
 }
 
 // ReportedStream returns the replication ID and offset that INFO and ROLE report. It uses the first downstream server's
