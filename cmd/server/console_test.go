@@ -88,6 +88,7 @@ func TestConsoleDatabases(t *testing.T) {
 	t.Parallel()
 	_, base := startWithConsole(t, "")
 	for _, c := range []struct{ body, want string }{
+		{`{"line":"SELECT"}`, `wrong number of arguments`},
 		{`{"line":"SELECT 3"}`, `"selected":3`},
 		{`{"line":"SELECT 0","db":3}`, `"selected":0`},
 		{`{"line":"SELECT 16","db":3}`, `"failed":true,"locked":false}`},
@@ -249,6 +250,22 @@ func TestKeyPatterns(t *testing.T) {
 			return
 		} else if time.Now().After(end) {
 			t.Fatalf("got %s", text)
+		}
+	}
+}
+
+// TestConsoleSurvivesMissingArguments types each command that needs arguments without any.
+func TestConsoleSurvivesMissingArguments(t *testing.T) {
+	t.Parallel()
+	node, base := startWithConsole(t, "")
+	for _, info := range node.Server.Table.All() {
+		words := strings.Split(info.FullName, "|")
+		if max(info.Arity, -info.Arity) <= len(words) {
+			continue
+		}
+		body := `{"unlocked":true,"line":"` + strings.Join(words, " ") + `"}`
+		if code, text := fetch(t, "POST", base+"/run", body); !strings.Contains(text, `"failed":true`) {
+			t.Errorf("%s: %d %s", words, code, text)
 		}
 	}
 }

@@ -159,7 +159,8 @@ func Start(cfg Config) (*Console, error) {
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.tlsConfigForClient})
 	}
 	c.http = http.Server{
-		Handler: c.routes(), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderSize,
+		Handler:           reportPanics(cfg.Log, c.routes()),
+		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderSize,
 		ReadTimeout: readTimeout, WriteTimeout: writeTimeout, ConnContext: withConn,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),

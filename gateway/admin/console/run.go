@@ -129,7 +129,10 @@ func (c *Console) execute(ctx context.Context, req *runRequest) runResult {
 // selectDB runs SELECT, which checks the index and the user's permission, and tells the page to keep the database.
 func (c *Console) selectDB(req *runRequest, args [][]byte) runResult {
 	result := c.send(req, args)
-	if db, err := strconv.Atoi(string(args[1])); err == nil && !result.Failed {
+	if result.Failed { // The index may be missing.
+		return result
+	}
+	if db, err := strconv.Atoi(string(args[1])); err == nil {
 		result.Selected = &db
 	}
 	return result
@@ -195,7 +198,7 @@ func logText(info *command.Info, args [][]byte) string {
 // confirmFlush runs FLUSHALL or FLUSHDB only if the last argument is the cluster's name, to prevent accidents.
 func (c *Console) confirmFlush(req *runRequest, info *command.Info, args [][]byte) runResult {
 	name := cmp.Or(c.cfg.Topology.Load().ClusterName, "troupe")
-	if last := len(args) - 1; string(args[last]) == name {
+	if last := len(args) - 1; last > 0 && string(args[last]) == name {
 		return c.send(req, args[:last])
 	}
 	first, last, scope := req.DB, req.DB, fmt.Sprint("database ", req.DB)
