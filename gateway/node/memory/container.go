@@ -26,16 +26,18 @@ func ContainerLimit() (int64, error) {
 }
 
 // Available returns the memory of the machine in bytes, or the limit of the process's control group if that is lower.
-func Available() (int64, error) {
+// A limit that cannot be read, for example because control groups are not mounted, counts as none.
+func Available() (int64, error) { return available(ContainerLimit) }
+
+func available(containerLimit func() (int64, error)) (int64, error) {
 	machine, err := memlimit.FromSystem()
 	if err != nil {
 		return 0, errors.New("the size of the machine's memory is unknown")
 	}
-	container, err := ContainerLimit()
-	if container > 0 && uint64(container) < machine {
+	if container, err := containerLimit(); err == nil && container > 0 && uint64(container) < machine {
 		return container, nil
 	}
-	return int64(machine), err
+	return int64(machine), nil
 }
 
 // These constants divide a container's memory by default. Memory that is not assigned to data is headroom for overhead,
