@@ -124,7 +124,8 @@ func TestLiveViewPermissions(t *testing.T) {
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	a, b, base := c.nodes[0], c.nodes[1], c.nodes[0].consoleURL()
-	a.mustDo("ACL", "SETUSER", "one", "on", ">p", "~mine:*", "&mine:*", "+info", "(+publish &theirs:*)")
+	a.mustDo("ACL", "SETUSER", "one", "on", ">p", "~mine:*", "&mine:*", "+info", "(+publish &theirs:*)",
+		"(~* +strlen)")
 	admin, one := liveToken(t, base, "default", c.pass), liveToken(t, base, "one", "p")
 	for query, want := range map[string]string{
 		"show=commands&seconds=60":  "may not run MONITOR",
@@ -169,7 +170,7 @@ func TestLiveViewPermissions(t *testing.T) {
 		t.Errorf("PUBLISH counts %s receivers, but a view is not one", got)
 	}
 
-	a.mustDo("ACL", "SETUSER", "reader", "on", ">p", "~*", "&mine:*", "+info", "+monitor")
+	a.mustDo("ACL", "SETUSER", "reader", "on", ">p", "~*", "&mine:*", "+info", "+monitor", "(+publish &*)")
 	reader := mustOpenLive(t, base, liveToken(t, base, "reader", "p"), "show=commands&seconds=60&filter=news")
 	a.mustDo("PUBLISH", "theirs:news", "f")
 	a.mustDo("PUBLISH", "mine:news", "g")

@@ -344,7 +344,7 @@ func TestConsoleHidesForeignKeys(t *testing.T) {
 	t.Parallel()
 	node, base := startWithConsole(t, "secret")
 	admin := dialAs(t, node, "secret")
-	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
+	admin.expect("ACL SETUSER one on >p ~shop:* +@all (~* +strlen)", "OK")
 	admin.expect("ACL SETUSER other on >p ~bank:1 +@all", "OK")
 	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
 	admin.expect("SET bank:1 x", "OK")

@@ -186,7 +186,7 @@ func TestSettingTheURL(t *testing.T) {
 	c.Expect("CONFIG SET backup-retention 48h", "+OK")
 	c.Expect("CONFIG GET backup-retention backup-url", `["backup-retention" "2d" "backup-url" ""]`)
 
-	c.Expect("ACL SETUSER tuner on nopass +config +troupe|unset ~cache:*", "+OK")
+	c.Expect("ACL SETUSER tuner on nopass +config +troupe|unset ~cache:* (~* +strlen)", "+OK")
 	c.Expect("AUTH tuner any", "+OK")
 	missing := filepath.Join(used, "archive")
 	c.Match("CONFIG SET timeout 0 BACKUP-URL "+missing, "^-NOPERM ")

@@ -68,7 +68,7 @@ func TestEveryCommand(t *testing.T) {
 
 func TestStartIsRefused(t *testing.T) {
 	f := newFixture(t)
-	f.standby.Expect("ACL SETUSER reader on nopass +@all %R~* ~app:*", "+OK")
+	f.standby.Expect("ACL SETUSER reader on nopass +@all %R~* ~app:* (~* +strlen)", "+OK")
 	reader := servertest.Dial(t, f.node)
 	reader.Expect("AUTH reader x", "+OK")
 	for _, action := range []string{"START /archive", "PROMOTE", "RESET"} {

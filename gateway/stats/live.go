@@ -51,11 +51,24 @@ type LiveOptions struct {
 	MaxLines int      // the size of the buffer, at most MaxLiveLines
 }
 
+// Viewer holds the permissions of the user of a live view.
+type Viewer struct {
+	User *acl.User
+	// Keys and Channels say whose commands the user may see, including the values and messages in their arguments.
+	Keys, Channels acl.Scope
+}
+
+// NewViewer returns the permissions of a user.
+func NewViewer(table *command.Table, u *acl.User) Viewer {
+	monitor, subscribe := table.ByFullName([]byte("monitor")), table.ByFullName([]byte("subscribe"))
+	return Viewer{User: u, Keys: u.ValueScope(table, monitor), Channels: u.ScopeOf(monitor, subscribe)}
+}
+
 // LiveView buffers the lines of one live view on one node.
 type LiveView struct {
 	tap     *LiveTap
 	options LiveOptions
-	user    *acl.User
+	viewer  Viewer
 
 	ratio    atomic.Int64 // the view examines one in this many commands or messages
 	examined atomic.Int64 // since the last Take
@@ -84,14 +97,14 @@ func (t *LiveTap) list() []*LiveView {
 	return nil
 }
 
-// Open starts a view that shows only what user may read. The caller must call Take regularly, and Close at the end.
-func (t *LiveTap) Open(user *acl.User, o LiveOptions) (*LiveView, error) {
+// Open starts a view that shows only what viewer may read. The caller must call Take regularly, and Close at the end.
+func (t *LiveTap) Open(viewer Viewer, o LiveOptions) (*LiveView, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.list()) >= maxLiveViews {
 		return nil, ErrTooManyLiveViews
 	}
-	v := &LiveView{tap: t, user: user, taken: time.Now()}
+	v := &LiveView{tap: t, viewer: viewer, taken: time.Now()}
 	v.options = LiveOptions{Messages: o.Messages, MaxLines: min(o.MaxLines, MaxLiveLines)}
 	for _, word := range o.Words {
 		v.options.Words = append(v.options.Words, appendLower(nil, word))
@@ -122,7 +135,7 @@ func (t *LiveTap) Command(client string, db int, info *command.Info, args [][]by
 		return
 	}
 	for _, v := range t.list() {
-		if !v.options.Messages && v.sample() && mayReadCommand(v.user, info, args) {
+		if !v.options.Messages && v.sample() && v.viewer.mayReadCommand(info, args) {
 			var buf [512]byte
 			v.add(client, db, DefaultArgLimits.AppendLoggedArgs(buf[:0], info, args))
 		}
@@ -133,7 +146,7 @@ func (t *LiveTap) Command(client string, db int, info *command.Info, args [][]by
 // channel in order to see it. The arguments are not retained.
 func (t *LiveTap) Message(client string, subscribe *command.Info, channel, payload []byte) {
 	for _, v := range t.list() {
-		if v.options.Messages && v.sample() && v.user.MayUseChannelWith(subscribe, channel) {
+		if v.options.Messages && v.sample() && v.viewer.User.MayUseChannelWith(subscribe, channel) {
 			var buf [512]byte
 			v.add(client, 0, liveMessageLimits.AppendLoggedArgs(buf[:0], subscribe, [][]byte{channel, payload}))
 		}
@@ -142,25 +155,25 @@ func (t *LiveTap) Message(client string, subscribe *command.Info, channel, paylo
 
 // mayReadCommand reports whether a command names only keys that the user may read. The arguments of a script, of SORT
 // and of a command without keys, such as SCAN, can name any key. The channels of a command must be the user's too.
-func mayReadCommand(u *acl.User, info *command.Info, args [][]byte) bool {
-	if u.MayReadAll() {
-		return info.Flags&command.PubSub == 0 || mayUseChannels(u, info, args)
+func (v *Viewer) mayReadCommand(info *command.Info, args [][]byte) bool {
+	if v.Keys.MayReadAll() {
+		return info.Flags&command.PubSub == 0 || v.mayUseChannels(info, args)
 	}
 	if info.Group == command.GroupScripting || info.Name == "sort" || info.Name == "sort_ro" {
 		return false
 	}
 	keys, err := command.Keys(info, args, nil)
 	return err == nil && len(keys) > 0 &&
-		!slices.ContainsFunc(keys, func(k command.KeyPos) bool { return !u.MayRead(args[k.Pos]) })
+		!slices.ContainsFunc(keys, func(k command.KeyPos) bool { return !v.Keys.MayRead(args[k.Pos]) })
 }
 
-func mayUseChannels(u *acl.User, info *command.Info, args [][]byte) bool {
+func (v *Viewer) mayUseChannels(info *command.Info, args [][]byte) bool {
 	channels := args[1:]
 	if strings.HasSuffix(info.Name, "publish") {
 		channels = args[1:2]
 	}
 	isPattern := info.Name == "psubscribe" || info.Name == "punsubscribe"
-	return !slices.ContainsFunc(channels, func(name []byte) bool { return !u.MayUseChannel(name, isPattern) })
+	return !slices.ContainsFunc(channels, func(name []byte) bool { return !v.Channels.MayUseChannel(name, isPattern) })
 }
 
 // sample reports whether the view examines the next command or message.

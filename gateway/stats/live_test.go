@@ -9,11 +9,13 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
+var unrestricted = Viewer{User: acl.Node, Keys: acl.Node.Selectors, Channels: acl.Node.Selectors}
+
 // TestLiveViewIsBounded checks that a view counts the lines that it drops, samples while the rate is high, and does not
 // allocate memory for the lines that it does not keep.
 func TestLiveViewIsBounded(t *testing.T) {
 	var tap LiveTap
-	v, err := tap.Open(acl.Node, LiveOptions{Words: [][]byte{[]byte("PIN")}, MaxLines: 10 * MaxLiveLines})
+	v, err := tap.Open(unrestricted, LiveOptions{Words: [][]byte{[]byte("PIN")}, MaxLines: 10 * MaxLiveLines})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,11 +51,11 @@ func TestLiveViewIsBounded(t *testing.T) {
 func TestLiveViewsAreLimited(t *testing.T) {
 	var tap LiveTap
 	for range maxLiveViews {
-		if _, err := tap.Open(acl.Node, LiveOptions{}); err != nil {
+		if _, err := tap.Open(unrestricted, LiveOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := tap.Open(acl.Node, LiveOptions{}); !errors.Is(err, ErrTooManyLiveViews) {
+	if _, err := tap.Open(unrestricted, LiveOptions{}); !errors.Is(err, ErrTooManyLiveViews) {
 		t.Errorf("got %v, want ErrTooManyLiveViews", err)
 	}
 	for _, v := range tap.list() {

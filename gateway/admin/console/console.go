@@ -273,7 +273,8 @@ func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		_ = rc.SetWriteDeadline(time.Now().Add(writeTimeout))
-		if _, err := fmt.Fprintf(w, "data: %s\n\n", redactView(user, v)); err != nil || rc.Flush() != nil {
+		v = redactView(nameScope(c.cfg.Table, user), v)
+		if _, err := fmt.Fprintf(w, "data: %s\n\n", v); err != nil || rc.Flush() != nil {
 			return
 		}
 		select {
@@ -296,7 +297,7 @@ func (c *Console) currentView(r *http.Request) []byte {
 func (c *Console) handleView(w http.ResponseWriter, r *http.Request) {
 	c.watcher.refreshReports(r.Context())
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(redactView(userOf(r), c.currentView(r))) // the client may have disconnected
+	_, _ = w.Write(redactView(c.scopeOf(r), c.currentView(r))) // the client may have disconnected
 }
 
 // handleHistory sends the cluster-wide stats history at a resolution of ?step=1, 10 or 60 seconds. If ?node= is the
@@ -351,7 +352,7 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeJSON(w,
-		readableKeys(userOf(r), health.HotKeys(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
+		readableKeys(c.scopeOf(r), health.HotKeys(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
 }
 
 // handleKeyPatterns sends the cluster-wide memory usage by key pattern. The result is partial while any node is still
@@ -374,8 +375,8 @@ func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	if !complete {
 		sum.At = 0
 	}
-	sum.Patterns = filterReadable(userOf(r), patterns.List(), func(p stats.Pattern) string { return p.Name })
-	sum.Largest = filterReadable(userOf(r), sum.Largest, func(k stats.KeySize) string { return k.Name })
+	sum.Patterns = filterReadable(c.scopeOf(r), patterns.List(), func(p stats.Pattern) string { return p.Name })
+	sum.Largest = filterReadable(c.scopeOf(r), sum.Largest, func(k stats.KeySize) string { return k.Name })
 	writeJSON(w, sum)
 }
 

@@ -60,7 +60,8 @@ type keyRequest struct {
 	Unlocked bool `json:"unlocked"` // the user has enabled write access in the console
 
 	user   *acl.User
-	remote string // the browser's address
+	scope  acl.Scope // see nameScope
+	remote string    // the browser's address
 }
 
 // keyHandler returns a handler that calls serve with a connection to the request's database, and sends its result as
@@ -103,7 +104,7 @@ func (req *keyRequest) decode(body io.Reader) error {
 }
 
 func (c *Console) serveKeys(r *http.Request, serve func(*keyRequest, *keyConn) (any, error)) (any, error) {
-	ctx, req := r.Context(), &keyRequest{user: userOf(r), remote: r.RemoteAddr}
+	ctx, req := r.Context(), &keyRequest{user: userOf(r), scope: c.scopeOf(r), remote: r.RemoteAddr}
 	release, err := c.runs.acquire(ctx, req.user.Name) // The slots also limit the memory for requests.
 	if err != nil {
 		return nil, err
@@ -161,7 +162,7 @@ func scanKeys(req *keyRequest, conn *keyConn) (any, error) {
 	rows := [][]any{}
 	for _, key := range step[1].([]any) {
 		// The ACL rules cannot be applied to a truncated name.
-		if name, whole := key.([]byte); req.user.MayReadAll() || whole && req.user.MayRead(name) {
+		if name, whole := key.([]byte); req.scope.MayReadAll() || whole && req.scope.MayRead(name) {
 			rows = append(rows, []any{key})
 		}
 	}

@@ -121,7 +121,8 @@ func (g *guard) requireViewer(next http.HandlerFunc) http.Handler {
 // requireFullAccess admits only users who may read all keys and run TROUPE STATS, so next need not redact anything.
 func (g *guard) requireFullAccess(next http.HandlerFunc) http.Handler {
 	return g.authorize(next, func(u *acl.User) bool {
-		return u.MayReadAll() && u.MayRun(g.table.ByFullName([]byte("troupe|stats")), nil)
+		stats := g.table.ByFullName([]byte("troupe|stats"))
+		return u.ValueScope(g.table, stats).MayReadAll() && u.MayRun(stats, nil)
 	}, http.StatusForbidden,
 		"may not view this. It requires read access to all keys and permission to run TROUPE STATS.")
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"encoding/json"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -16,35 +17,52 @@ import (
 // The console shows a user only the keys that the user may read. This is stricter than Redis, where SCAN and SLOWLOG
 // reveal all key names to any user who may run them.
 
-// filterReadable removes the elements of list whose key the user may not read.
-func filterReadable[S ~[]T, T any](u *acl.User, list S, key func(T) string) S {
-	return slices.DeleteFunc(list, func(v T) bool { return !u.MayRead([]byte(key(v))) })
+// nameScope returns the selectors whose keys' names the console shows. They allow the console itself, which requires
+// INFO, or a command that lists keys or reads a value.
+func nameScope(table *command.Table, u *acl.User) acl.Scope {
+	var commands []*command.Info
+	for _, info := range table.All() {
+		readsValue := info.Flags&command.ReadOnly != 0 &&
+			slices.ContainsFunc(info.Keys, func(k command.KeySpec) bool { return k.Access&command.Access != 0 })
+		if readsValue || info.FullName == "info" || info.FullName == "scan" || info.FullName == "keys" {
+			commands = append(commands, info)
+		}
+	}
+	return u.ScopeOf(commands...)
 }
 
-func readableKeys(u *acl.User, list []stats.HotKey) []stats.HotKey {
-	return filterReadable(u, list, func(k stats.HotKey) string { return k.Name })
+// scopeOf returns the nameScope of a request's user.
+func (c *Console) scopeOf(r *http.Request) acl.Scope { return nameScope(c.cfg.Table, userOf(r)) }
+
+// filterReadable removes the elements of list whose key the user may not read.
+func filterReadable[S ~[]T, T any](scope acl.Scope, list S, key func(T) string) S {
+	return slices.DeleteFunc(list, func(v T) bool { return !scope.MayRead([]byte(key(v))) })
+}
+
+func readableKeys(scope acl.Scope, list []stats.HotKey) []stats.HotKey {
+	return filterReadable(scope, list, func(k stats.HotKey) string { return k.Name })
 }
 
 // redactView returns a JSON-encoded view without the keys that the user may not read.
-func redactView(u *acl.User, text []byte) []byte {
-	if u.MayReadAll() {
+func redactView(scope acl.Scope, text []byte) []byte {
+	if scope.MayReadAll() {
 		return text
 	}
 	var v view
 	_ = json.Unmarshal(text, &v) // text was marshaled from a view
-	v.Hot = readableKeys(u, v.Hot)
+	v.Hot = readableKeys(scope, v.Hot)
 	for i := range v.Findings {
-		redactFinding(u, &v.Findings[i])
+		redactFinding(scope, &v.Findings[i])
 	}
 	if v.Placement != nil {
-		redactFinding(u, v.Placement)
+		redactFinding(scope, v.Placement)
 	}
 	text, _ = json.Marshal(&v)
 	return text
 }
 
-func redactFinding(u *acl.User, f *health.Finding) {
-	if f.Key != "" && !u.MayRead([]byte(f.Key)) {
+func redactFinding(scope acl.Scope, f *health.Finding) {
+	if f.Key != "" && !scope.MayRead([]byte(f.Key)) {
 		*f = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary,
 			Detail: "The key is hidden, because your user may not read it."}
 	} else if f.Name == "import" { // the detail may quote a key or a command from the source
@@ -81,10 +99,10 @@ var scriptCommands = map[string]bool{
 // mayRevealKeys reports whether a command could reveal keys that the user may not read. A command with key arguments is
 // safe unless it runs a script, because the node checks those arguments against the user's ACL rules. A command without
 // any is safe only if it is a HELP subcommand or is in allowedKeylessCommands.
-func mayRevealKeys(u *acl.User, info *command.Info) bool {
+func mayRevealKeys(user *acl.User, table *command.Table, info *command.Info) bool {
 	container, sub, _ := strings.Cut(info.FullName, "|")
 	switch {
-	case u.MayReadAll() || sub == "help":
+	case user.ValueScope(table, info).MayReadAll() || sub == "help":
 		return false
 	case scriptCommands[info.FullName]:
 		return true
@@ -93,12 +111,16 @@ func mayRevealKeys(u *acl.User, info *command.Info) bool {
 }
 
 // redactReply filters a command's reply in place, removing the keys that the user may not read.
-func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Value) {
+func redactReply(user *acl.User, table *command.Table, args [][]byte, v *client.Value) {
 	info, _ := table.Resolve(args)
-	if info == nil || u.MayReadAll() {
+	if info == nil {
 		return
 	}
-	if info.FullName == "randomkey" && v.Kind == client.Bulk && !u.MayRead(v.Text) {
+	scope, values := nameScope(table, user), user.ValueScope(table, info)
+	if values.MayReadAll() {
+		return
+	}
+	if info.FullName == "randomkey" && v.Kind == client.Bulk && !scope.MayRead(v.Text) {
 		*v = client.Value{Kind: client.Bulk, Nil: true}
 	}
 	if !v.IsAggregate() {
@@ -107,20 +129,20 @@ func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Val
 	name := func(key client.Value) string { return string(key.Text) }
 	switch info.FullName {
 	case "keys", "cluster|getkeysinslot":
-		v.Elems = filterReadable(u, v.Elems, name)
+		v.Elems = filterReadable(scope, v.Elems, name)
 	case "scan", "clusterscan":
-		v.Elems[1].Elems = filterReadable(u, v.Elems[1].Elems, name)
+		v.Elems[1].Elems = filterReadable(scope, v.Elems[1].Elems, name)
 	case "slowlog|get", "commandlog|get":
 		const argsIndex = 3 // position of the arguments in a SLOWLOG entry
 		v.Elems = slices.DeleteFunc(v.Elems, func(e client.Value) bool {
-			return !mayShowSlowlogEntry(u, table, e.Elems[argsIndex].Elems)
+			return !mayShowSlowlogEntry(values, table, e.Elems[argsIndex].Elems)
 		})
 	}
 }
 
 // mayShowSlowlogEntry reports whether a SLOWLOG entry may be shown to the user. The entry's command must have at least
 // one key, and the user must be allowed to read every key that appears in the entry.
-func mayShowSlowlogEntry(u *acl.User, table *command.Table, elems []client.Value) bool {
+func mayShowSlowlogEntry(scope acl.Scope, table *command.Table, elems []client.Value) bool {
 	args := make([][]byte, len(elems))
 	for i := range elems {
 		args[i] = elems[i].Text
@@ -136,6 +158,6 @@ func mayShowSlowlogEntry(u *acl.User, table *command.Table, elems []client.Value
 	keys, keysErr := command.Keys(info, args, nil)
 	return keysErr == nil && len(keys) > 0 && !slices.ContainsFunc(keys, func(k command.KeyPos) bool {
 		isTruncationNote := k.Pos == len(args)-1 && len(keys) > 1 && truncated
-		return !isTruncationNote && !u.MayRead(args[k.Pos])
+		return !isTruncationNote && !scope.MayRead(args[k.Pos])
 	})
 }

@@ -114,7 +114,7 @@ func (c *Console) execute(ctx context.Context, req *runRequest) runResult {
 	case info.Flags&(command.Blocking|command.PubSub) != 0:
 		return failedResult("The console cannot run blocking or streaming commands. Use redis-cli for " +
 			strings.ToUpper(info.FullName))
-	case mayRevealKeys(req.user, info):
+	case mayRevealKeys(req.user, c.cfg.Table, info):
 		return failedResult("The console runs " + strings.ToUpper(info.FullName) +
 			" only for users who may read all keys, " +
 			"because its reply can contain any key.")

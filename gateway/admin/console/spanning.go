@@ -11,16 +11,16 @@ import (
 // handleSpanning sends the rates of the calls whose keys span nodes, highest first. It omits the groups with a prefix
 // that the user may not read.
 func (c *Console) handleSpanning(w http.ResponseWriter, r *http.Request) {
-	user, nodes := userOf(r), c.watcher.gather(r.Context(), 1, c.now().Unix(), "COMMANDS")
+	scope, nodes := c.scopeOf(r), c.watcher.gather(r.Context(), 1, c.now().Unix(), "COMMANDS")
 	isHidden := func(prefix string) bool {
-		return prefix == stats.AnyPrefix || !user.MayRead([]byte(strings.TrimSuffix(prefix, "*")))
+		return prefix == stats.AnyPrefix || !scope.MayRead([]byte(strings.TrimSuffix(prefix, "*")))
 	}
 	groups := slices.DeleteFunc(stats.SumSpanning(nodes), func(g stats.SpanningRate) bool {
-		return !user.MayReadAll() && slices.ContainsFunc(strings.Fields(g.Prefixes), isHidden)
+		return !scope.MayReadAll() && slices.ContainsFunc(strings.Fields(g.Prefixes), isHidden)
 	})
 	writeJSON(w, struct {
 		Groups     []stats.SpanningRate `json:"groups"`
 		Restricted bool                 `json:"restricted"` // the user may not read all keys
 		Partial    bool                 `json:"partial"`    // a node did not respond
-	}{groups, !user.MayReadAll(), len(nodes) <= len(c.cfg.Peers.Peers())})
+	}{groups, !scope.MayReadAll(), len(nodes) <= len(c.cfg.Peers.Peers())})
 }

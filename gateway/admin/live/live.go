@@ -149,7 +149,7 @@ func (s *Service) serve(req request) (resp response) {
 
 // open opens this node's part of a view. The caller must hold s.mu.
 func (s *Service) open(req request, user *acl.User) error {
-	view, err := s.tap.Open(user, req.Options)
+	view, err := s.tap.Open(stats.NewViewer(s.peers.Table, user), req.Options)
 	if err != nil {
 		return err
 	}

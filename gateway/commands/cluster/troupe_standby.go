@@ -37,7 +37,7 @@ func (h *handlers) troupeStandby(s *session.Session, r *session.LocalCall) {
 	switch n := len(r.Args); {
 	case n == 3 && handler.ArgIs(r, 2, "status"):
 		action = func(context.Context) (any, error) { return h.standby.Stats(), nil }
-	case !s.User.MayWriteAll():
+	case !s.User.ScopeOf(r.Cmd).MayWriteAll():
 		r.Out.Error(reply.Error("NOPERM User " + s.User.Name + " may not start, promote or reset a standby. That " +
 			"requires permission to write all keys."))
 		return

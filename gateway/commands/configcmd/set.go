@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -22,7 +23,7 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 	clusterWide, _, _ := h.settings.Split(r.Args[2:]) // setConfig reports an error.
 	url := ""
 	for pair := range slices.Chunk(clusterWide, 2) {
-		if err := checkBackupAccess(s, pair[0]); err != "" {
+		if err := checkBackupAccess(s, r.Cmd, pair[0]); err != "" {
 			r.Out.Error(err)
 			return
 		}
@@ -40,8 +41,8 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 // checkBackupAccess returns an error if the named setting concerns backups and the user may not read all keys.
 // That permission is required because backup-url can send a copy of all keys to another location, and the other
 // backup settings can delay backups or expire restore points.
-func checkBackupAccess(s *session.Session, name string) reply.Error {
-	if !strings.HasPrefix(name, "backup-") || s.User.MayReadAll() {
+func checkBackupAccess(s *session.Session, cmd *command.Info, name string) reply.Error {
+	if !strings.HasPrefix(name, "backup-") || s.User.ValueScope(s.Server.Table, cmd).MayReadAll() {
 		return ""
 	}
 	return reply.Error("NOPERM User " + s.User.Name + " may not change " + name + ", because that requires " +

@@ -35,7 +35,7 @@ var TroupeUnsetSpec = command.Spec{
 func (h *handlers) troupeUnset(s *session.Session, r *session.LocalCall) {
 	names, invalid := h.settings.Removable(r.Args[2:])
 	for _, name := range names {
-		invalid = cmp.Or(invalid, checkBackupAccess(s, name))
+		invalid = cmp.Or(invalid, checkBackupAccess(s, r.Cmd, name))
 	}
 	switch {
 	case invalid != "":

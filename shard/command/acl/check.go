@@ -89,22 +89,9 @@ func (u *User) MayReadAllWith(info *command.Info, args [][]byte) bool {
 	})
 }
 
-// MayReadAll reports whether some selector allows reading every key.
-func (u *User) MayReadAll() bool { return slices.ContainsFunc(u.Selectors, (*Selector).mayReadAll) }
-
-// MayWriteAll reports whether some selector allows writing every key.
-func (u *User) MayWriteAll() bool {
-	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseAll(write) })
-}
-
-// MayRead reports whether some selector allows reading key.
-func (u *User) MayRead(key []byte) bool {
-	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseKey(key, read) })
-}
-
 // MayUseChannel reports whether some selector allows the given channel or channel pattern.
 func (u *User) MayUseChannel(name []byte, pattern bool) bool {
-	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseChannel(name, pattern) })
+	return Scope(u.Selectors).MayUseChannel(name, pattern)
 }
 
 // MayUseChannelWith reports whether a single selector allows both the command and the channel.
