@@ -35,7 +35,7 @@ func (n *Node) applySettings(s *config.Snapshot, level *slog.LevelVar) {
 	users, changed := n.loadUsers(s.Users)
 	s.Limits.Users = users
 	if old := srv.Admission.Limits(); old != nil {
-		s.Limits.FullShards = old.FullShards
+		s.Limits.FullShards, s.Limits.FullDisks = old.FullShards, old.FullDisks
 	}
 	srv.Admission.SetLimits(s.Limits)
 	if changed {

@@ -59,9 +59,11 @@ func (c *Controller) ApplyTopology(topo *topology.Topology) {
 	c.shardDown.Store(hasShardDown(topo))
 }
 
+// ErrDiskFull is the error for a write that needs a full disk.
+const ErrDiskFull reply.Error = "MISCONF Errors writing to the AOF file: No space left on device"
+
 const (
 	errNoReplicas reply.Error = "NOREPLICAS Not enough good replicas to write."
-	errDiskFull   reply.Error = "MISCONF Errors writing to the AOF file: No space left on device"
 	errCannotSave reply.Error = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to " +
 		"persist to disk. Commands that may modify the data set are disabled, because this instance is configured " +
 		"to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please " +
@@ -94,7 +96,7 @@ func (c *Controller) CheckWritable(l *Limits, flags command.Flag) reply.Error {
 	case flags&command.Write == 0:
 		return ""
 	case l.DiskFull:
-		return errDiskFull
+		return ErrDiskFull
 	case l.CannotSave:
 		return errCannotSave
 	case c.TooFewReplicas(l):

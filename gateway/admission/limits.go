@@ -3,6 +3,7 @@ package admission
 import (
 	"crypto/x509"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -30,6 +31,7 @@ type Limits struct {
 	Debug         DebugAccess
 	Output        [3]OutputLimit // client-output-buffer-limit by class
 	Slow          stats.SlowLimits
+	FullDisks     []topology.MemberNumber // the other nodes that have reported DiskFull
 }
 
 // Access holds the access control settings.
@@ -90,7 +92,7 @@ const (
 // HasRestrictions reports whether any limit is in effect that commands must be checked against.
 func (l *Limits) HasRestrictions() bool {
 	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Upstream != nil ||
-		l.FullShards != nil || l.Coverage.Required
+		l.FullShards != nil || l.FullDisks != nil || l.Coverage.Required
 }
 
 // AllowsDebug reports whether a client may use DEBUG. local is true if the client is on this machine.

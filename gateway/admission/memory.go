@@ -61,34 +61,41 @@ type fullShards struct {
 }
 
 type fullShardsReport struct {
-	shards  []int
-	expires int64 // expiry time in Unix milliseconds
+	shards   []int
+	diskFull bool
+	expires  int64 // expiry time in Unix milliseconds
 }
 
-// ReportFullShards records which of a node's shards are full, and updates Limits.FullShards. It may be called from any
-// goroutine. A report expires unless it is repeated, because its node may have failed.
-func (c *Controller) ReportFullShards(node topology.MemberNumber, shards []int) {
+// ReportFullShards records which of a node's shards are full and whether its disk is, and updates Limits.FullShards
+// and Limits.FullDisks. It may be called from any goroutine. A report expires unless it is repeated, because its node
+// may have failed.
+func (c *Controller) ReportFullShards(node topology.MemberNumber, shards []int, diskFull bool) {
 	f, now := &c.fullShards, c.clock.UnixMilli()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.reports == nil {
 		f.reports = map[topology.MemberNumber]fullShardsReport{}
 	}
-	f.reports[node] = fullShardsReport{shards, now + fullReportTTLMillis}
+	f.reports[node] = fullShardsReport{shards, diskFull, now + fullReportTTLMillis}
 	var full []int
-	for _, report := range f.reports {
+	var disks []topology.MemberNumber
+	for reporter, report := range f.reports {
 		if report.expires >= now {
 			full = append(full, report.shards...)
+			if report.diskFull {
+				disks = append(disks, reporter)
+			}
 		}
 	}
 	slices.Sort(full)
+	slices.Sort(disks)
 	for {
 		old := c.Limits()
-		if slices.Equal(old.FullShards, full) {
+		if slices.Equal(old.FullShards, full) && slices.Equal(old.FullDisks, disks) {
 			return
 		}
 		next := *old
-		next.FullShards = full
+		next.FullShards, next.FullDisks = full, disks
 		if c.limits.CompareAndSwap(old, &next) {
 			return
 		}

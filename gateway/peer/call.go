@@ -79,8 +79,6 @@ func (c *inboundConn) handleCall(f *frame) error {
 		d.Reply()
 	case c.fenced, !c.hasScripts(r), r.User != nil && d.User == nil:
 		d.Refuse()
-	case len(r.Queue) > 0 && d.writeError != "": // Its scripts would fail here, while its other writes succeed.
-		d.Refuse()
 	default:
 		began := c.net.Shards.Timer.Ticks()
 		c.loop.Owner.Complete(d)

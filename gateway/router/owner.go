@@ -1,14 +1,17 @@
 package router
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
@@ -18,6 +21,11 @@ type owner Loop
 // Complete runs a call inline if it can, and otherwise parks it, coordinates it or returns it.
 func (o *owner) Complete(d *peer.DelegatedCall) {
 	l := (*Loop)(o)
+	if reason := d.Admit(command.Write); reason != "" && l.queuesWrite(&d.Call) {
+		d.Out.Error(reply.ExecAbort(reason))
+		d.Reply()
+		return
+	}
 	d.Local = l.node.Sessionless
 	var c *ownedCall
 	switch {
@@ -152,3 +160,11 @@ func (d *ownerDriver) Done(_ uint64, out []byte) {
 
 // IsLoop implements coordinator.Driver.
 func (d *ownerDriver) IsLoop(loop any) bool { return loop == d.loop.peers }
+
+// queuesWrite reports whether a call is a transaction with a command that declares that it writes. A script that does
+// not is checked at its first write.
+func (l *Loop) queuesWrite(call *saga.Call) bool {
+	return slices.ContainsFunc(call.Queue, func(q saga.Queued) bool {
+		return l.env.FlagsOf(q.Cmd, q.Args)&command.Write != 0
+	})
+}

@@ -86,7 +86,31 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 			s.current.scriptOOM = s.checkMemory(info, args)
 		}
 	}
-	return s.Server.Admission.CheckWritable(l, info.Flags)
+	// The primary checks a single-key command itself, and EXEC checks its queue.
+	s.current.peerDiskFull = l.FullDisks != nil && info.Route != command.RouteSingle && s.tx.queue == nil &&
+		s.mayWriteToFullDisk(info, args)
+	return s.checkWritable(l, info.Flags, s.current.peerDiskFull)
+}
+
+// checkWritable is admission.Controller.CheckWritable for a command that may also need the disk of another node.
+func (s *Session) checkWritable(l *admission.Limits, flags command.Flag, peerDiskFull bool) reply.Error {
+	if peerDiskFull && flags&command.Write != 0 {
+		return admission.ErrDiskFull
+	}
+	return s.Server.Admission.CheckWritable(l, flags)
+}
+
+// mayWriteToFullDisk reports whether a write or a script declares a key on another node whose disk is full. That node
+// cannot reject a step in the middle of a transaction.
+func (s *Session) mayWriteToFullDisk(info *command.Info, args [][]byte) bool {
+	full, env := s.input.settings.FullDisks, s.Server.env
+	if full == nil || info.Flags&(command.Write|command.MayReplicate) == 0 {
+		return false
+	}
+	topo := env.Topology.Load()
+	return slices.ContainsFunc(s.w.routing.KeysOf(info, args), func(k command.KeyPos) bool {
+		return slices.Contains(full, topo.Assignments[slot.ShardIn(topo.Slots, args[k.Pos])].Primary)
+	})
 }
 
 // lacksCoverage reports whether cluster-require-full-coverage restricts this session now. It never restricts an import,
@@ -143,7 +167,7 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 // returns an error if the command must not run.
 func (s *Session) scriptCheck() func(command.Flag) reply.Error {
 	l, oom, readOnly, stale := s.input.settings, s.current.scriptOOM, s.writesForbidden(), s.upstreamDown()
-	lacksCoverage := s.lacksCoverage()
+	lacksCoverage, peerDiskFull := s.lacksCoverage(), s.current.peerDiskFull
 	return func(flags command.Flag) reply.Error {
 		if lacksCoverage && flags&command.Write != 0 { // A script can use keys that it has not declared.
 			return l.Coverage.Check(admission.WritesKeys)
@@ -160,7 +184,7 @@ func (s *Session) scriptCheck() func(command.Flag) reply.Error {
 		if oom != "" && flags&command.DenyOOM != 0 {
 			return oom
 		}
-		return s.Server.Admission.CheckWritable(l, flags)
+		return s.checkWritable(l, flags, peerDiskFull)
 	}
 }
 

@@ -156,7 +156,7 @@ func exec(s *Session, r *LocalCall) {
 	t.queue = nil
 	if reason != "" {
 		t.unwatch()
-		r.Out.Error(errExecAbort(reason))
+		r.Out.Error(reply.ExecAbort(reason))
 		return
 	}
 	if q.failed {
@@ -245,6 +245,9 @@ func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 	if !l.HasRestrictions() {
 		return ""
 	}
+	s.current.peerDiskFull = slices.ContainsFunc(q.commands, func(c saga.Queued) bool {
+		return s.mayWriteToFullDisk(c.Cmd, c.Args)
+	})
 	for i := range q.commands {
 		c := &q.commands[i]
 		flags := s.Server.env.FlagsOf(c.Cmd, c.Args)
@@ -253,8 +256,8 @@ func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 				return reason
 			}
 		}
-		reason := cmp.Or(
-			s.checkImport(c.Cmd, c.Args), s.checkCoverage(c.Cmd, c.Args), s.Server.Admission.CheckWritable(l, flags))
+		reason := cmp.Or(s.checkImport(c.Cmd, c.Args), s.checkCoverage(c.Cmd, c.Args),
+			s.checkWritable(l, flags, s.current.peerDiskFull))
 		if reason != "" {
 			return reason
 		}

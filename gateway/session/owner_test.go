@@ -271,6 +271,11 @@ func TestScriptOnOwnerEndsWithItsClientsNode(t *testing.T) {
 	}
 }
 
+const (
+	diskFull         = "MISCONF Errors writing to the AOF file: No space left on device"
+	discardedForDisk = "-EXECABORT Transaction discarded because of: " + diskFull
+)
+
 func TestTransactionIsAtomicWhenOwnersDiskIsFull(t *testing.T) {
 	tc := newTestCluster(t, 2, false)
 	c, key := tc.dial(0), keyInShard(1, 1)
@@ -278,11 +283,39 @@ func TestTransactionIsAtomicWhenOwnersDiskIsFull(t *testing.T) {
 	c.expect(script, ":1")
 	tc.nodes[1].Server.Admission.SetDiskFull(true)
 	c.expect("MULTI", "+OK", "INCR "+key, "+QUEUED", script, "+QUEUED")
-	result := c.do("EXEC")
-	tc.nodes[1].Server.Admission.SetDiskFull(false)
-	if c.do("INCRBY", key, "0") == ":2" {
-		t.Errorf("only one of two writes was applied: %q", result)
+	c.expect("EXEC", discardedForDisk)
+	if got := c.do(strings.Fields(script)...); !strings.HasPrefix(got, "-"+diskFull) {
+		t.Errorf("the script replied %q", got)
 	}
+	c.expect("MULTI", "+OK", script, "+QUEUED")
+	if got := c.do("EXEC"); !strings.HasPrefix(got, "*[-"+diskFull) {
+		t.Errorf("the queued script replied %q", got)
+	}
+	c.expect("MULTI", "+OK", "GET "+key, "+QUEUED", "EXEC", "*[$1]")
+}
+
+// TestCallAcrossNodesHeedsFullDisk covers the calls that the client's node coordinates.
+func TestCallAcrossNodesHeedsFullDisk(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	c, local, remote := tc.dial(0), keyInShard(0, 1), keyInShard(1, 1)
+	setFull := func(full bool) {
+		tc.nodes[1].Server.Admission.SetDiskFull(full)
+		tc.await("the report", func() bool { return (tc.nodes[0].Server.Admission.Limits().FullDisks != nil) == full })
+	}
+	keys, mset := local+" "+remote, "MSET "+local+" 1 "+remote+" 1"
+	script := "EVAL return(redis.call('INCR',KEYS[1])+redis.call('INCR',KEYS[2])) 2 " + keys
+	setFull(true)
+	c.expect(mset, "-"+diskFull)
+	if got := c.do(strings.Fields(script)...); !strings.HasPrefix(got, "-"+diskFull) {
+		t.Errorf("the script replied %q", got)
+	}
+	for _, write := range []string{"INCR " + remote, script} {
+		c.expect("MULTI", "+OK", "INCR "+local, "+QUEUED", write, "+QUEUED",
+			"EXEC", discardedForDisk)
+	}
+	c.expect("EVAL return(redis.call('EXISTS',unpack(KEYS))) 2 "+keys, ":0", "MSET "+local+" 1", "+OK")
+	setFull(false)
+	c.expect(mset, "+OK")
 }
 
 func TestReadOnlyTransactionSurvivesBrokenConnection(t *testing.T) {

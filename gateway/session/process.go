@@ -291,7 +291,7 @@ func (s *Session) reject(info *command.Info, err reply.Error) {
 		if info.Spec == &execSpec {
 			s.tx.queue = nil
 			s.tx.unwatch()
-			err = errExecAbort(err)
+			err = reply.ExecAbort(err)
 		}
 		// A client may ignore the error of a WATCH, which Redis allows while loading. Make its EXEC fail rather than
 		// run without the watch.
@@ -301,8 +301,4 @@ func (s *Session) reject(info *command.Info, err reply.Error) {
 		}
 	}
 	s.Replies.Out().Error(err)
-}
-
-func errExecAbort(err reply.Error) reply.Error {
-	return reply.Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(string(err), "ERR "))
 }

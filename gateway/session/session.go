@@ -51,6 +51,7 @@ type Session struct {
 type commandState struct {
 	outOfMemory    bool        // the node was out of memory when the command started
 	scriptOOM      reply.Error // the error for script commands that add data, or "" if they are allowed
+	peerDiskFull   bool        // the command or transaction may write on another node whose disk is full
 	scriptsFetched bool        // peers have already been queried for the command's scripts
 	pendingMonitor [][]byte    // the EXEC to send to MONITOR clients once it has finished
 	unblock        unblockRequest

@@ -128,3 +128,8 @@ func oneLine(arg []byte) string {
 // ErrShardFull is returned for a command that may add data when its shard has reached data.Capacity.
 const ErrShardFull Error = "OOM command not allowed because the key's shard is full. Delete keys, or split the " +
 	"shard with TROUPE SPLIT."
+
+// ExecAbort returns the error of an EXEC that is refused for the given reason.
+func ExecAbort(reason Error) Error {
+	return Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(string(reason), "ERR "))
+}

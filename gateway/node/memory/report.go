@@ -18,25 +18,31 @@ import (
 
 // topicMemory is the peer topic on which a node reports whether it is full, meaning that it exceeds maxmemory and
 // cannot evict. Other nodes then reject up front any command that would need memory on the full node. A full node
-// repeats the message periodically.
+// repeats the message periodically. A node whose disk is full does the same.
 //
-// A message is one byte for the full flag, followed by a two-byte index for each of the node's shards that has reached
+// A message is one byte of flags, followed by a two-byte index for each of the node's shards that has reached
 // data.Capacity.
 const topicMemory peer.Topic = 'R'
+
+// These are the flags of a topicMemory message.
+const (
+	memoryFull = 1 << iota
+	diskFull
+)
 
 var errMemoryMessage = errors.New("malformed memory status message")
 
 // handleReport handles a topicMemory message from another node.
 func (r *Reporter) handleReport(from topology.MemberNumber, content []byte, _ func([]byte)) error {
-	if len(content)%2 != 1 || content[0] > 1 {
+	if len(content)%2 != 1 || content[0] > memoryFull|diskFull {
 		return errMemoryMessage
 	}
-	r.admission.ReportFull(from, content[0] == 1)
+	r.admission.ReportFull(from, content[0]&memoryFull != 0)
 	var shards []int
 	for b := range slices.Chunk(content[1:], 2) {
 		shards = append(shards, int(binary.LittleEndian.Uint16(b)))
 	}
-	r.admission.ReportFullShards(from, shards)
+	r.admission.ReportFullShards(from, shards, content[0]&diskFull != 0)
 	return nil
 }
 
@@ -48,7 +54,7 @@ type Reporter struct {
 	age       topologyAge
 
 	mu         sync.Mutex
-	full       bool // full and fullShards are the last status sent
+	flags      byte // flags and fullShards are the last status sent
 	fullShards []int
 }
 
@@ -69,20 +75,23 @@ func (r *Reporter) Broadcast(periodic bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, topo := r.shards.Memory, r.shards.Topology.Load()
-	full, shards := m.OverLimit() && !m.Freeing() && !r.canEvict(), r.findFullShards()
-	changed := full != r.full || !slices.Equal(shards, r.fullShards)
-	if changed || periodic { // The periodic call also expires the reports of failed nodes.
-		r.admission.ReportFullShards(topo.Self, shards)
+	flags, shards := byte(0), r.findFullShards()
+	if m.OverLimit() && !m.Freeing() && !r.canEvict() {
+		flags |= memoryFull
 	}
-	repeated := periodic && (full || shards != nil)
+	if r.admission.Limits().DiskFull {
+		flags |= diskFull
+	}
+	changed := flags != r.flags || !slices.Equal(shards, r.fullShards)
+	if changed || periodic { // The periodic call also expires the reports of failed nodes.
+		r.admission.ReportFullShards(topo.Self, shards, false)
+	}
+	repeated := periodic && (flags != 0 || shards != nil)
 	if !changed && !repeated {
 		return
 	}
-	r.full, r.fullShards = full, shards
-	content := []byte{0}
-	if full {
-		content[0] = 1
-	}
+	r.flags, r.fullShards = flags, shards
+	content := []byte{flags}
 	for _, shard := range shards {
 		content = binary.LittleEndian.AppendUint16(content, uint16(shard))
 	}
