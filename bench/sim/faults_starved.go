@@ -99,9 +99,20 @@ func relieve(slowDown slowdown) fault {
 		restore := slowDown(c, m)
 		if c.awaitRelief(m) {
 			c.expectLatency(l, c.anyBut(m), "INCR", normalLatency, 2*time.Second)
+			c.expectOtherMaster(m)
 		}
 		restore()
 		c.endQuarantine()
+	}
+}
+
+// expectOtherMaster fails the run if a node tells Sentinel clients to use that node itself.
+func (c *cluster) expectOtherMaster(m *machine) {
+	conn := c.connect(m)
+	defer conn.close()
+	v, err := conn.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "any")
+	if err == nil && string(v.Elems[0].Text) == m.host.IP().String() {
+		c.journal.fail(fmt.Errorf("%s names itself as the master", m))
 	}
 }
 

@@ -83,8 +83,9 @@ func (h *handlers) sentinel(s *session.Session, r *session.LocalCall) {
 	case s.Server.Lease.Fenced():
 		r.Out.Error(errNoQuorum)
 	case named && arg == "get-master-addr-by-name":
+		master := v.sentinelMaster()
 		r.Out.Array(2)
-		handler.WriteStrings(r.Out, h.advertisedHost(s, v.self), strconv.Itoa(advertisedPort(s, v.self)))
+		handler.WriteStrings(r.Out, h.advertisedHost(s, master), strconv.Itoa(advertisedPort(s, master)))
 	case named && arg == "master":
 		h.writeMaster(s, &v, r.Out, string(r.Args[2]))
 	case noArgs && arg == "masters":
@@ -102,8 +103,19 @@ func (h *handlers) sentinel(s *session.Session, r *session.LocalCall) {
 	}
 }
 
+// sentinelMaster returns the node that Sentinel clients should use. That is this node, unless it is quarantined.
+func (v *clusterView) sentinelMaster() *topology.Member {
+	other := slices.IndexFunc(v.members, func(m topology.Member) bool {
+		return m.Number != v.self.Number && m.AcceptsShards()
+	})
+	if other < 0 || v.topo.Quarantine.Member != v.self.Number {
+		return v.self
+	}
+	return &v.members[other]
+}
+
 func (h *handlers) writeMaster(s *session.Session, v *clusterView, w *reply.Writer, name string) {
-	h.writeInstance(s, w, v.self, name, "master", "role-reported", "master", "config-epoch",
+	h.writeInstance(s, w, v.sentinelMaster(), name, "master", "role-reported", "master", "config-epoch",
 		fmt.Sprint(v.epoch(v.self.Number)),
 		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum",
 		fmt.Sprint(len(v.topo.Voters)/2+1))
