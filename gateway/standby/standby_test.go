@@ -197,7 +197,7 @@ func TestReloadAfterGap(t *testing.T) {
 	f.start()
 	f.store.basesDown.Store(true)
 	f.source.Expect("CONFIG SET backup-backlog-size 1mb", "+OK")
-	f.source.Expect("SETRANGE large 3000000 x", ":3000001")
+	f.source.Expect("SET large "+strings.Repeat("x", 3_000_000), "+OK")
 	f.awaitProblem(stats.StandbyFollowing, "gap, and the standby cannot reload: read bases")
 	f.standby.Expect("GET mark", `"1"`)
 	f.standby.Match("TROUPE STANDBY PROMOTE", "must first reload")

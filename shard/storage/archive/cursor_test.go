@@ -3,6 +3,7 @@ package archive_test
 import (
 	"errors"
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/shard"
@@ -87,7 +88,7 @@ func TestAdvanceRefuses(t *testing.T) {
 	point := must(f.archive.Download(ctx, f.firstPoint(), archive.DownloadOptions{File: &memoryFile{}}))
 	cursor := must(point.Cursor(ctx))
 	f.resolveAll()
-	f.shards[f.shardOf("k")].DoArgs("SETRANGE", "k", "100000", "x")
+	f.shards[f.shardOf("k")].DoArgs("SET", "k", strings.Repeat("x", 100_000))
 	next := f.round()
 	if _, _, err := f.archive.Advance(ctx, cursor, next, 50_000); !errors.Is(err, archive.ErrMemoryLimit) {
 		t.Errorf("above the limit: %v", err)
