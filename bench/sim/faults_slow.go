@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -39,6 +40,15 @@ var slowScenarios = []*Scenario{
 	{
 		Name: "hung-disk-dense", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", placement: "dense",
 		faults: []fault{hangOneDisk}, faultCount: 1,
+	},
+	{
+		Name: "hung-disk-and-slow-syncs", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{hangBeside(func(c *cluster, m *machine) { c.slowDownSyncs(m) })}, faultCount: 1,
+		refusals: []string{"NOREPLICAS"}, clients: 4,
+	},
+	{
+		Name: "hung-disk-and-crash", Nodes: []int{5}, ReplicationFactor: 3, Sync: "everysec",
+		faults: []fault{hangBeside((*cluster).crash)}, faultCount: 1, refusals: []string{"NOREPLICAS"}, clients: 4,
 	},
 	{
 		Name: "hung-disks", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
@@ -201,6 +211,37 @@ func hangOneDisk(c *cluster) {
 	began := time.Now()
 	if _, err := stranded.do("INCR", keyIn(shard)); err == nil || time.Since(began) > normalLatency {
 		c.journal.fail(fmt.Errorf("%s has kept a client: %v", m, err))
+	}
+}
+
+// hangBeside returns a fault that hangs a disk while another node has a different problem. The node must give up its
+// shards and its clients nevertheless.
+func hangBeside(problem func(*cluster, *machine)) fault {
+	return func(c *cluster) {
+		l, ok := c.balancedLayout()
+		if !ok {
+			return
+		}
+		m := l.machines[pick(c.random, l.status.Shards).Primary]
+		other := c.anyBut(m)
+		c.insist(m, "CONFIG", "SET", "min-replicas-to-write", "1") // This rules out a forced quarantine.
+		problem(c, other)
+		time.Sleep(3 * maxSlowSync)
+		resume := c.hangDisks(m)
+		c.expectLatency(l, c.anyBut(m), "GET", settleTimeout, maxHungDiskWait)
+		c.retry("the node to refuse clients", func() error {
+			conn := c.connect(m)
+			defer conn.close()
+			if conn.dialErr == nil {
+				return errors.New("it accepts connections")
+			}
+			return nil
+		})
+		resume()
+		if other.process == nil {
+			c.restart(other)
+		}
+		c.endQuarantine()
 	}
 }
 

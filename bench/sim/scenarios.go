@@ -404,7 +404,7 @@ var baseScenarios = []*Scenario{
 	},
 	{
 		Name: "damage-at-restart", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
-		faults: []fault{withShortWait(restartWithDamagedFile)}, faultCount: 1, clients: 4,
+		faults: []fault{restartWithDamagedFile}, faultCount: 1, clients: 4,
 	},
 	{
 		Name: "damage-of-only-copy", Nodes: []int{3}, ReplicationFactor: 1, Sync: "everysec",

@@ -129,6 +129,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
 		Journal: n.storage.Journal(), Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
 		CPUTime: n.cpuTime, Millicores: n.millicores,
+		MinReplicas: func() int { return n.Server.Admission.Limits().MinReplicas },
 	})
 	m.handoff = &lifecycle.Member{Cluster: n.cluster, Replication: m.replication, Persistent: c.Dir != ""}
 	return m

@@ -58,6 +58,9 @@ func (n *Node) Err() error {
 	return nil
 }
 
+// DiskHung reports whether the node's disk does not respond. Stop then waits until it does.
+func (n *Node) DiskHung() bool { return n.storage.Hung() }
+
 // releaseClientsIfBlocked disconnects the clients of a node that may take indefinitely to stop, so that they can try
 // another node. The node must have been replaced, because other nodes take a closed connection to mean that its
 // requests can no longer take effect.

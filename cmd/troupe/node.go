@@ -187,7 +187,7 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 const (
 	// exitTimeout is how long a node may take to stop once it has handed off its shards. That includes syncing its log.
 	exitTimeout = 2 * time.Minute
-	// stalledStopTimeout applies instead if the node is known to be stalled.
+	// stalledStopTimeout applies instead if the node is known to be stalled by something other than its disk.
 	stalledStopTimeout = 30 * time.Second
 )
 
@@ -195,7 +195,7 @@ const (
 // after a timeout. The process can then exit and be restarted by its supervisor.
 func stopNode(node *server.Node) error {
 	timeout, reason := exitTimeout, "an event loop or the disk does not respond"
-	if stall := node.Watchdog.Stall(); stall.Description != "" {
+	if stall := node.Watchdog.Stall(); stall.Description != "" && !node.DiskHung() {
 		timeout, reason = stalledStopTimeout, stall.Description
 	}
 	stopped := make(chan struct{})

@@ -205,6 +205,7 @@ func (c *Cluster) handleMessages() {
 	t.Handle(kindHeartbeat, c.leader.handleHeartbeat)
 	t.Handle(kindHeartbeatAck, c.lease.handleAck)
 	t.Handle(kindUnreachable, c.proposer.handleUnreachable)
+	t.Handle(kindUnreadable, c.reports.handleUnreadable)
 	t.Handle(kindSuspect, c.leader.handleSuspect)
 }
 
@@ -240,6 +241,7 @@ func (c *Cluster) Run(s Subscriber, r Reporter) {
 	c.self.serving.Store(&servingNode{s, r})
 	c.lease.publish()
 	c.tasks.start(watcher.run)
+	c.tasks.start(watcher.stopIfBlocked)
 	c.observer.start()
 	c.tasks.start(func() { c.raft.watchFailure(c.tasks.ctx, s.Stop) })
 	c.tasks.start(func() { recovery.RunLeader(c.tasks.ctx, RecoveryPoints{c}, c.opts.Logger) })

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/consensus/wal"
 )
 
@@ -44,12 +46,26 @@ func (j *joiner) salvageWhenSpared(ctx context.Context) error {
 			j.salvaged = true
 			return u.Salvage()
 		}
+		if addr := j.raft.leaderAddr(); addr != "" {
+			j.net.transport.Send(addr, kindUnreadable, nil)
+		} else {
+			j.proposer.reports.handleUnreadable(transport.From{ID: j.self.id.ID}, nil)
+		}
 		j.progress("the data in --dir is damaged: waiting for replicas to take over this node's shards. Start the " +
 			"other nodes. If that is not possible, stop this node and follow the advice in its log")
 		if err := j.wait(ctx, changed, j.opts.leaseNow()+progressInterval.Milliseconds()); err != nil {
 			return err
 		}
 	}
+}
+
+// handleUnreadable records that the replicas of the sender need not wait for its return.
+func (rs *reports) handleUnreadable(from transport.From, _ []byte) {
+	rs.store.read(func(s *catalog.State) {
+		if m := s.ByID(from.ID); m != nil {
+			rs.withLoads(func(loads *catalog.Loads) { loads.ReportUnreadable(m) })
+		}
+	})
 }
 
 // openLog opens the catalog log. If that is corrupt and other nodes may have the catalog, it sets the log aside and

@@ -11,15 +11,12 @@ import (
 	"github.com/troupedb/troupe/actors/transport"
 )
 
-// diskProbeTimeout is how long another node may take to test its disk.
-const diskProbeTimeout = 500 * time.Millisecond
-
 var errNotServing = errors.New("the node is not serving yet")
 
-// ProbeDisks has the other running data nodes test their disks. It returns the nodes whose disks work, which includes
-// those without one, and reports whether they are the majority of the nodes that were asked.
-func (c *Cluster) ProbeDisks(ctx context.Context) (working []topology.MemberNumber, most bool) {
-	ctx, cancel := context.WithTimeout(ctx, diskProbeTimeout)
+// ProbeDisks has the other running data nodes test their disks. It returns the nodes whose disks work within the given
+// time, which includes those without one, and reports whether they are the majority of the nodes that were asked.
+func (c *Cluster) ProbeDisks(ctx context.Context, limit time.Duration) (working []topology.MemberNumber, most bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	topo := c.store.topology()
 	others := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
@@ -40,12 +37,13 @@ func (c *Cluster) ProbeDisks(ctx context.Context) (working []topology.MemberNumb
 }
 
 // handleProbeDisk responds to a request of ProbeDisks.
-func (ld *localData) handleProbeDisk(context.Context, transport.From, []byte) ([]byte, error) {
+func (ld *localData) handleProbeDisk(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
 	switch {
 	case ld.self.serving.Load() == nil:
 		return nil, errNotServing
 	case ld.opts.Disk == nil:
 		return nil, nil
 	}
-	return nil, ld.opts.Disk.Probe()
+	deadline, _ := ctx.Deadline() // Every request has one.
+	return nil, ld.opts.Disk.Probe(2 * time.Until(deadline))
 }

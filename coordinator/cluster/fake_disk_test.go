@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
@@ -61,7 +62,7 @@ func (d *fakeDisk) RestartInfo() catalog.RestartInfo {
 
 func (d *fakeDisk) RollBack([]catalog.LogPosition) error { return errors.ErrUnsupported }
 
-func (d *fakeDisk) Probe() error { return nil }
+func (d *fakeDisk) Probe(time.Duration) error { return nil }
 
 func (d *fakeDisk) Admit() {}
 

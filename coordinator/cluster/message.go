@@ -36,6 +36,7 @@ const (
 	kindPing          // request: respond at once
 	kindUnreachable   // member to leader: a troupev1.Suspicion about a node whose peer port it cannot reach
 	kindPortCheck     // request from the leader: a troupev1.PortCheck
+	kindUnreadable    // member to leader: the sender has restarted, but cannot load its data
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.
@@ -119,6 +120,7 @@ func (h *heartbeat) encode() []byte {
 		DurableOffset: h.durableOffset, MaxMemory: h.resources.MaxMemory, Memory: h.resources.Memory,
 		Evicts: h.resources.Evicts, DiskFull: h.resources.DiskFull, EvictsAllKeys: h.resources.EvictsAllKeys,
 		Traffic: encodeTraffic(h.resources.Traffic), Vitals: encodeVitals(h.resources.Vitals),
+		MinReplicas: uint32(h.resources.MinReplicas),
 	}
 	for _, o := range h.observations {
 		m.Observations = append(m.Observations,
@@ -144,6 +146,7 @@ func parseHeartbeat(b []byte) (heartbeat, error) {
 		resources: catalog.Resources{
 			MaxMemory: max(0, m.MaxMemory), Memory: max(0, m.Memory), Evicts: m.Evicts, DiskFull: m.DiskFull,
 			EvictsAllKeys: m.EvictsAllKeys, Traffic: decodeTraffic(m.Traffic), Vitals: decodeVitals(m.Vitals),
+			MinReplicas: int(m.MinReplicas),
 		},
 		maxClusterVersion: uint32(v.below(m.MaxClusterVersion, 1<<16)),
 		stall:             Stall{v.text(m.Stall, maxStallText), m.StallTimedOut}, durableOffset: m.DurableOffset,

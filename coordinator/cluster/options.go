@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/clock"
@@ -92,9 +93,9 @@ type Disk interface {
 	RollBack(limits []catalog.LogPosition) error
 	// Admit is called once the catalog has accepted the node with its RestartInfo, and before any shard is opened.
 	Admit()
-	// Probe writes and syncs a file. It returns an error if that fails, or if the disk is full or has recently been
-	// slow.
-	Probe() error
+	// Probe writes and syncs a file. It returns an error if that fails, if the disk is full, or if a recent operation
+	// has taken longer than limit.
+	Probe(limit time.Duration) error
 }
 
 // BootstrapOptions controls whether and how this node creates a new cluster.

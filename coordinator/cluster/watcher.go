@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -16,6 +17,9 @@ const lossReminderInterval = 10 * time.Minute
 // maxIdentityWait is how long a serving node waits for its identity file before it applies a topology, which its lease
 // depends on. Only a node that loses its catalog needs the file to be current; see localData.shardsInRanges.
 const maxIdentityWait = 100 * time.Millisecond
+
+// maxFinalApplyTime is how long a node that has been failed over may take to apply that topology before it is stopped.
+const maxFinalApplyTime = time.Second
 
 // catalogWatcher publishes a Snapshot whenever the catalog or gossip changes.
 type catalogWatcher struct {
@@ -30,7 +34,7 @@ type catalogWatcher struct {
 	subscriber Subscriber
 	applied    Snapshot        // the last snapshot that the subscriber has applied
 	markedDown map[string]bool // the addresses that are marked down in the transport
-	superseded bool            // the subscriber has been told that it is superseded
+	superseded atomic.Bool     // the subscriber has been told that it is superseded
 	// identitySaved is closed when the last write of the identity file has ended. It is nil before the first.
 	identitySaved chan struct{}
 }
@@ -84,10 +88,30 @@ func (w *catalogWatcher) publish() {
 		w.lease.setAppliedEpoch(topo.Epoch)
 		w.logChanges(prev.Topology, topo)
 	}
-	if !w.superseded && w.store.superseded(w.self.incarnation) {
-		w.superseded = true
+	if w.isSuperseded() {
+		w.stopSuperseded()
+	}
+}
+
+func (w *catalogWatcher) isSuperseded() bool { return w.store.superseded(w.self.incarnation) }
+
+func (w *catalogWatcher) stopSuperseded() {
+	if !w.superseded.Swap(true) {
 		w.opts.Logger.Warn("this node was failed over while it was unresponsive and can no longer serve")
 		w.subscriber.Stop(ErrSuperseded)
+	}
+}
+
+// stopIfBlocked stops a node that has been failed over, but cannot apply that topology. Whatever has made the node
+// unresponsive, such as a hung disk, often blocks its subscriber too.
+func (w *catalogWatcher) stopIfBlocked() {
+	if w.store.Await(w.tasks.ctx, w.isSuperseded) != nil {
+		return
+	}
+	select {
+	case <-time.After(maxFinalApplyTime):
+		w.stopSuperseded()
+	case <-w.tasks.ctx.Done():
 	}
 }
 

@@ -6,14 +6,22 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// minSpareMembers is the size of the smallest cluster that keeps its quorum without one of its members.
-const minSpareMembers = 3
-
-// canSpare reports whether m may stop because of a bad disk: all members are up, a quorum remains, and each of m's
-// shards has a replica. Disks often fill together, and this rule lets at most one node stop, so that reads continue.
+// canSpare reports whether m may stop because of a bad disk or its slowness: each of its shards has a replica, and a
+// quorum remains even if all members that are down are voters. Every other member must be up, or be down without shards
+// and for another reason. Disks often fill together, and this rule lets at most one node stop for that, so that reads
+// continue.
 func (s *State) canSpare(m *Member) bool {
-	return len(s.members) >= minSpareMembers && (s.CanFailOver(m) || s.ShardCount(m.Number) == 0) &&
-		s.find(func(other *Member) bool { return other.State != topology.Up }) == nil
+	absent := 1
+	for i := range s.members {
+		switch other := &s.members[i]; {
+		case other.State == topology.Up:
+		case other == m || other.State != topology.Down || other.BadDisk || s.ShardCount(other.Number) > 0:
+			return false
+		default:
+			absent++
+		}
+	}
+	return 2*absent < s.voterCount() && (s.CanFailOver(m) || s.ShardCount(m.Number) == 0)
 }
 
 // NewBadDiskRestart returns an entry that begins a graceful restart of m. The cluster does not wait for m to return,

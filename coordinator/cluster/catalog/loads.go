@@ -36,6 +36,8 @@ type Resources struct {
 	DiskFull              bool
 	Traffic               placement.Traffic
 	Vitals                slownode.Vitals
+	// MinReplicas is the member's min-replicas-to-write, which may come from its own flags.
+	MinReplicas int
 }
 
 // capacity returns the memory that the member has for data, or 0 if that is unknown.
@@ -48,6 +50,8 @@ type Loads struct {
 	resources map[topology.MemberNumber]Resources
 	unusable  map[topology.MemberNumber][]topology.MemberNumber // by primary
 	speeds    map[topology.MemberNumber]speedReport
+	// unreadable holds, for each member, the last incarnation whose data has turned out to be unreadable.
+	unreadable map[topology.MemberNumber]uint64
 }
 
 // speedReport holds what a member has reported about its own speed and that of others.
@@ -111,6 +115,18 @@ func (l *Loads) vitals(n topology.MemberNumber) slownode.Vitals {
 	v, disk := l.resources[n].Vitals, l.speeds[n].disk
 	v.DiskMillis = disk.Delay()
 	return v
+}
+
+// ReportUnreadable records that m has restarted, but cannot load the data of its current incarnation.
+func (l *Loads) ReportUnreadable(m *Member) {
+	if l.unreadable == nil {
+		l.unreadable = map[topology.MemberNumber]uint64{}
+	}
+	l.unreadable[m.Number] = m.Incarnation
+}
+
+func (l *Loads) isUnreadable(m *Member) bool {
+	return l != nil && l.unreadable[m.Number] == m.Incarnation
 }
 
 // ReportUnusable records the members that a primary has recently been unable to use as replicas.

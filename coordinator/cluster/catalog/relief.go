@@ -234,7 +234,8 @@ func (c *Controller) advanceQuarantine(s *State, v View, m *Member, cluster plac
 	}
 	if !s.quarantine.Forced {
 		// Slow writes are better than the refused writes that one replica less would cause.
-		if s.hasCopyOn(m.Number) && s.intSetting("min-replicas-to-write", 0) < int64(s.ReplicationFactor()-1) {
+		needsAll := func(o *Member) bool { return v.Loads.resourcesOf(o.Number).MinReplicas >= s.ReplicationFactor()-1 }
+		if s.hasCopyOn(m.Number) && s.find(needsAll) == nil {
 			actions = append(actions, s.proposeQuarantine(topology.Quarantine{Member: m.Number, Forced: true}, v))
 		}
 		return actions

@@ -107,12 +107,12 @@ func TestQuarantineEndsWhenMemberIsNeeded(t *testing.T) {
 }
 
 func TestQuarantineKeepsRequiredReplicas(t *testing.T) {
-	for minReplicas, want := range map[string]bool{"0": true, "1": false} {
+	for minReplicas, want := range []bool{true, false} {
 		r := newReliefTest(t, "a", "b", "c")
-		r.apply(NewSettings("min-replicas-to-write", minReplicas))
+		r.loads.ReportResources(2, Resources{MinReplicas: minReplicas})
 		r.run(slowTime+2*handoffTime, 1, 1)
 		if got := r.s.quarantine.Forced; got != want {
-			t.Errorf("with min-replicas-to-write %s, forced is %t", minReplicas, got)
+			t.Errorf("with min-replicas-to-write %d, forced is %t", minReplicas, got)
 		}
 	}
 }

@@ -47,8 +47,14 @@ func TestNodeWithHungDiskAppliesEntries(t *testing.T) {
 		w := newFaultFreeWorld(t, 3)
 		hung := w.nodes[id+1]
 		hung.syncTicks = math.MaxInt
-		w.commitEntries(100)
-		w.runTicks(1)
+		w.commitEntries(50)
+		if hung == w.leader() {
+			w.runTicks(1)
+			_ = hung.raft.TransferLeader(2)
+			w.runTicks(10)
+		}
+		w.commitEntries(3)
+		w.runTicks(10)
 		if hung.m.last != w.highest {
 			t.Errorf("node %d has applied %d of %d entries", hung.id, hung.m.last, w.highest)
 		}

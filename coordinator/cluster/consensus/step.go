@@ -36,6 +36,7 @@ func (n *RaftMember) Step(msg []byte) error {
 	if m.GetType() == pb.MsgReadIndex && !n.settled() {
 		return nil // See requestReadIndex. The sender will retry.
 	}
+	n.skipCommitted(m)
 	if err := n.node.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) &&
 		!errors.Is(err, raft.ErrProposalDropped) {
 		return fmt.Errorf("consensus: %w", err)
@@ -52,6 +53,18 @@ func (n *RaftMember) Step(msg []byte) error {
 		}
 	}
 	return nil
+}
+
+// skipCommitted removes the entries that are already committed from the start of an append, because raft would ignore
+// the whole message. A new leader repeats all entries until their first acknowledgement, so a node whose disk hangs
+// would otherwise learn of nothing more.
+func (n *RaftMember) skipCommitted(m *pb.Message) {
+	s := n.node.BasicStatus()
+	skipped := s.GetCommit() - min(s.GetCommit(), m.GetIndex())
+	if m.GetType() == pb.MsgApp && skipped > 0 && skipped <= uint64(len(m.GetEntries())) {
+		last := m.GetEntries()[skipped-1]
+		m.Index, m.LogTerm, m.Entries = new(last.GetIndex()), new(last.GetTerm()), m.GetEntries()[skipped:]
+	}
 }
 
 // validate rejects messages that raft does not expect and that would make it panic.

@@ -19,8 +19,10 @@ const (
 	hungCommitTime = 2 * time.Second
 	// hungSyncTime is the same for a sync in the background. It is longer, because no client waits for such a sync.
 	hungSyncTime = 10 * time.Second
-	// slowDiskTime is the duration of a recent operation that makes a node fail the test of its disk.
-	slowDiskTime = time.Second
+	// Another disk works if it passes a test in 1/probeDivisor of the time for which this one has hung, and within
+	// maxProbeTime. Even a slow disk is thus eventually preferred to one that does not respond.
+	probeDivisor = 4
+	maxProbeTime = 5 * time.Second
 	// hungDiskCheckInterval is how often a node checks whether its disk hangs.
 	hungDiskCheckInterval = 200 * time.Millisecond
 )
@@ -38,8 +40,8 @@ func (s *Storage) Hung() bool {
 }
 
 // Probe implements cluster.Disk.
-func (s *Storage) Probe() error {
-	if s.store.Full() || max(s.store.CommitDelay().Recent, s.store.SyncDelay().Recent) >= slowDiskTime ||
+func (s *Storage) Probe(limit time.Duration) error {
+	if s.store.Full() || max(s.store.CommitDelay().Recent, s.store.SyncDelay().Recent) > limit ||
 		!s.probing.CompareAndSwap(false, true) {
 		return errSlowDisk
 	}
@@ -77,9 +79,10 @@ func (s *Shutdown) SharesDiskDelay() bool {
 
 // escapeHungDisk makes replicas the primaries of the node's shards, if most other disks work.
 func (s *Shutdown) escapeHungDisk(ctx context.Context, m *Member) error {
+	hungFor := max(s.storage.store.CommitDelay().Current, s.storage.store.SyncDelay().Current)
+	working, most := m.ProbeDisks(ctx, min(hungFor/probeDivisor, maxProbeTime))
 	ctx, cancel := context.WithTimeout(ctx, switchoverTimeout)
 	defer cancel()
-	working, most := m.ProbeDisks(ctx)
 	s.othersSlow.Store(!most)
 	topo := m.Topology()
 	replicas := slices.DeleteFunc(working, func(n topology.MemberNumber) bool {

@@ -38,8 +38,8 @@ func checkQuorum(c *Cluster) *Finding {
 			"every running node."
 		return f
 	case m.Electing:
-		f.Detail = "It is not serving any keys. Enough nodes are reachable, so a leader election is in progress or " +
-			"the machines are overloaded. Slow disks prolong an election."
+		f.Detail = "It is not serving any keys. Enough nodes are reachable, so a leader election is in progress, " +
+			"the machines or their disks are overloaded, or this node has not joined yet. Its log says more."
 		return f
 	case missing != "":
 		f.Detail = lostCatalog + "It will not serve any keys until enough of these nodes return: " + missing + ". " +

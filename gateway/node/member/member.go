@@ -48,6 +48,8 @@ type Options struct {
 	// CPUTime returns the processor time that the process has used, and Millicores how much it may use at present.
 	CPUTime    func() time.Duration
 	Millicores func() int64
+	// MinReplicas returns min-replicas-to-write, or 0 if it is turned off.
+	MinReplicas func() int
 	// Target returns the connection options for the commands that warnings suggest.
 	Target func() suggest.Target
 	// JoinCommand returns the command that adds a node to the cluster, or "" if the node is isolated.
@@ -76,6 +78,7 @@ func (m *Member) Resources() catalog.Resources {
 		MaxMemory: config.MaxMemory, Memory: m.opts.Memory, Evicts: config.Policy != keyspace.NoEviction,
 		DiskFull: m.opts.Journal != nil && m.opts.Journal.Full(), Traffic: m.traffic.read(),
 		EvictsAllKeys: strings.HasPrefix(config.Policy.String(), "allkeys"), Vitals: m.vitals(),
+		MinReplicas: m.opts.MinReplicas(),
 	}
 }
 
