@@ -68,6 +68,7 @@ func TestReplyLimit(t *testing.T) {
 	for _, c := range clients {
 		for _, args := range [][]any{
 			repeated([]any{"HMGET", "{a}hash"}, n, "f"),
+			repeated([]any{"HGETEX", "{a}hash", "EX", 1000, "FIELDS", n}, n, "f"),
 			repeated([]any{"MGET"}, n, "{a}string"),
 			repeated([]any{"MGET"}, n, keys[0], keys[1]),
 			{"HRANDFIELD", "{a}hash", -n, "WITHVALUES"},

@@ -131,7 +131,10 @@ func hasPassed(c *engine.Ctx, expiry int64) bool {
 func (h *Hash) expire(c *engine.Ctx, field []byte, expiry int64) {
 	if hasPassed(c, expiry) {
 		h.Delete(field)
-	} else {
+		return
+	}
+	// Each change copies the value to the journal, and a command can name a field any number of times.
+	if current, _ := h.Expiry(field); current != expiry {
 		h.SetExpiry(field, expiry)
 	}
 }

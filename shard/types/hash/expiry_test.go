@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/enginetest"
@@ -294,4 +295,18 @@ func TestFieldIndexFollowsKeys(t *testing.T) {
 			t.Errorf("%d fields of %d hashes have expired", got, remaining)
 		}
 	})
+}
+
+func TestRepeatedFieldIsJournaledOnce(t *testing.T) {
+	const valueBytes = 10_000
+	h := newHarness(t)
+	h.DoArgs("HSET", "h", "f", strings.Repeat("v", valueBytes))
+	for _, command := range []string{"HEXPIRE h 100", "HGETEX h EX 200"} {
+		h.Journal = new(keyspace.Journal)
+		h.Do(command + " FIELDS 100" + strings.Repeat(" f", 100))
+		if size := h.Journal.Size(); size > 2*valueBytes {
+			t.Errorf("%s has journaled %d bytes", command, size)
+		}
+		h.Engine.KS.Commit(h.Journal)
+	}
 }

@@ -39,6 +39,14 @@ func hgetex(c *engine.Ctx) {
 		return
 	}
 	h, changed := openToWrite(c, r, o.fields, 1), changedFields{}
+	writeValues := func(*reply.Writer) {
+		for _, field := range o.fields {
+			writeField(c, &h, field)
+		}
+	}
+	if len(o.fields) > 1 && !c.ReplyFits(writeValues) {
+		return
+	}
 	c.Out.Array(len(o.fields))
 	for _, field := range o.fields {
 		value, exists := h.Get(field)
