@@ -83,7 +83,7 @@ func TestJSONMSetIsRolledBack(t *testing.T) {
 		script := append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "2", "other", key}, mset...)
 		for _, args := range [][]string{mset, script} {
 			got := string(conn.Raw(args...)) + string(conn.Raw("JSON.MGET", "other", key, "."))
-			if !strings.HasSuffix(got, "had no effect\r\n*2\r\n$-1\r\n$2\r\n{}\r\n") {
+			if !strings.HasSuffix(got, "; nothing was done\r\n*2\r\n$-1\r\n$2\r\n{}\r\n") {
 				t.Errorf("%s on %s: got %.200q", args[0], key, got)
 			}
 		}
