@@ -118,7 +118,6 @@ func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 		return false
 	}
 	if h.engine.TooSlowHere(t) {
-		h.markSlow()
 		h.mailbox.Unlock()
 		return false
 	}

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -43,6 +45,14 @@ func TestLimitsUndoTheWholeCall(t *testing.T) {
 		"call('SETRANGE', k, 1e8, 'x')":                                     memory,
 		"pcall(string.rep, s, 280)":                                         "a script may use 64 MiB",
 		"call('SADD', k, 1) call('SSCAN', k, 0, 'MATCH', '*?' .. s .. '?')": "pattern is too complex",
+
+		"call('CF.RESERVE', k, 1e9)":                                 "the filter would exceed",
+		"call('CMS.INITBYDIM', k, 1e9, 1)":                           "Insufficient memory",
+		"call('TOPK.RESERVE', k, 131073)":                            "k must be at most",
+		"call('VADD', k, 'REDUCE', 5e3, 'FP32', s:sub(1, 2e4), 'a')": "REDUCE exceeds",
+
+		"call('VADD', k, 'FP32', 'aaaa', 1) call('VSIM', k, 'ELE', 1, 'FILTER', s .. s)":              "too complex",
+		"call('CF.RESERVE', k, 1e5, 'EXPANSION', 32768) call('CF.INSERT', k, 'ITEMS', 1, 1, 1, 1, 1)": "would exceed",
 	} {
 		for i, k := range []string{key, remote} {
 			script := "local call, k, s = redis.pcall, '" + k + "k', ('a'):rep(1e6) call('DECR', KEYS[1]) " + body
@@ -54,6 +64,7 @@ func TestLimitsUndoTheWholeCall(t *testing.T) {
 		}
 	}
 	clients[0].Expect("MGET"+strings.Repeat(" k", 200_000), "-"+memory)
+	clients[0].Expect("MSET"+strings.Repeat(" k "+strings.Repeat("v", 1e6), 30), "-"+memory)
 	// The refused calls have returned their memory.
 	if got := evalOn(clients[0], key, "for i = 1, 40 do redis.call('SET', 'k', ('a'):rep(1e6)) end"); got != "nil" {
 		t.Errorf("a call within the budget: got %s", got)
@@ -70,4 +81,78 @@ func TestFullNodeDeletesInOneCall(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	c.Expect("DBSIZE", ":0")
+}
+
+// startFullCluster returns a client of each of two nodes, which are full once the script has stored its data.
+func startFullCluster(t *testing.T, script string) (clients []*servertest.Client) {
+	nodes, _ := startStaticCluster(t, 2, 4, false)
+	for _, node := range nodes {
+		clients = append(clients, servertest.Dial(t, node))
+	}
+	if got := evalOn(clients[0], "{a}", "local call, s = redis.call, ('a'):rep(1e6) "+script); got != "nil" {
+		t.Fatal(got)
+	}
+	configureAll(t, nodes, "maxmemory", "1mb")
+	t.Cleanup(func() {
+		for _, node := range nodes {
+			eventually(t, "the calls to return their memory", func() bool {
+				return node.Coordinator.Shards.Memory.HasRoomForCall(engine.CallAllowance(0))
+			})
+		}
+	})
+	return clients
+}
+
+func TestWorkingMemoryIsLimited(t *testing.T) {
+	slowtest.Skip(t)
+	clients := startFullCluster(t, `
+		for i = 1, 80 do call('SADD', '{a}set' .. i % 2, i .. s) end
+		for i = 1, 10 do call('SADD', '{a}small', i .. s) end
+		call('JSON.SET', '{a}json', '$', '[[' .. ('1,'):rep(1e5) .. '1]]')`)
+	for _, c := range clients {
+		for _, line := range []string{
+			"SORT_RO {a}set0 ALPHA LIMIT 0 1", "SUNION {a}set0 {a}small", "SUNION {a}set0 {a}set1",
+			"SINTERCARD 2 {a}set0 {a}set1", "SDIFF {a}set0 {a}small", "ZUNION 1 {a}set0",
+			"ZINTERCARD 2 {a}set0 {a}set1", "JSON.TYPE {a}json $[0,0,0,0,0,0,0,0][*]",
+		} {
+			c.SendArgs(strings.Fields(line)...)
+			if got := c.Read(); got != "-"+string(reply.ErrCallMemory) {
+				t.Errorf("%s: got %.100s", line, got)
+			}
+		}
+		// Each command returns its memory before the next one begins.
+		const script = `for i = 1, 6 do
+			redis.call('SORT_RO', '{a}small', 'ALPHA', 'LIMIT', 0, 0) redis.call('JSON.TYPE', '{a}json', '$[0][*]')
+		end`
+		if got := evalOn(c, "{a}", script); got != "nil" {
+			t.Errorf("commands within the budget: got %.100s", got)
+		}
+	}
+}
+
+func TestKindsOfMemoryShareOneAllowance(t *testing.T) {
+	slowtest.Skip(t)
+	const (
+		begin   = "local s, t = ('a'):rep(1e6), {} "
+		values  = "local v = ('a'):rep(5e7) "
+		writes  = "for i = 1, 40 do redis.call('SET', KEYS[1], s) end "
+		replies = "for i = 1, 30 do t[i] = s end return t"
+	)
+	c, key := startFullCluster(t, "")[0], keyOfShard(0, 4)
+	for script, want := range map[string]reply.Error{
+		values: "", writes: "", replies: "",
+		values + writes: reply.ErrCallMemory, writes + values: reply.ErrCallMemory,
+		values + replies: reply.ErrTooLarge, writes + replies: reply.ErrTooLarge,
+	} {
+		got := evalOn(c, key, begin+script)
+		if failed := got[0] == '-'; failed != (want != "") || failed && got[1:] != string(want) {
+			t.Errorf("%s: got %.100s, want the error %q", script, got, want)
+		}
+	}
+}
+
+func TestGlobPredicatesAreLimited(t *testing.T) {
+	c := startFullCluster(t, "call('ARSET', '{a}', 0, s:rep(20))")[0]
+	c.Expect("ARGREP {a} - +"+strings.Repeat(" GLOB *b*", 250),
+		"-ERR too many GLOB predicates for this much data"+reply.Undone)
 }

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"bytes"
 	"net/http"
 	"strings"
 	"sync"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 func (c *observedCluster) awaitReady(i, want int) (text string) {
@@ -66,4 +68,24 @@ func TestSingleNodeRecoversFromStall(t *testing.T) {
 	resume()
 	c.awaitReady(0, http.StatusOK)
 	c.awaitKeys(0, keys)
+}
+
+// TestExpensiveCommandOutlastsStallTimeout keeps a shard from returning from an expensive command.
+func TestExpensiveCommandOutlastsStallTimeout(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	nodes, _ := startStaticCluster(t, 1, 1, false)
+	configureAll(t, nodes, "stall-timeout", "2")
+	node, resumed := nodes[0], make(chan struct{})
+	defer close(resumed)
+	node.Coordinator.Shards.Get(0).TestingSend(func(e *engine.Engine) {
+		args := bytes.Fields([]byte("SETRANGE k 30000000 x"))
+		cmd := node.Coordinator.Env.Table.Find("setrange")
+		e.Step(&engine.Request{Cmd: cmd, Args: args, Key: 1, Slot: e.KS.SlotOf(args[1]), Out: &reply.Writer{}}, nil)
+		<-resumed
+	})
+	eventually(t, "the stall to be reported", func() bool { return node.Watchdog.Stall().Description != "" })
+	if stall := node.Watchdog.Stall(); stall.TimedOut {
+		t.Errorf("the node would fail over: %s", stall.Description)
+	}
 }

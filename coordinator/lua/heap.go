@@ -24,6 +24,12 @@ type Limits struct {
 	Poll func(steps uint64) error
 }
 
+// Account is a budget that a run shares with memory outside the interpreter.
+type Account interface {
+	// SetLiveBytes receives the result of each measurement. An error halts the run.
+	SetLiveBytes(n int) error
+}
+
 // Time is measured in steps. A step is one instruction, or a similar amount of other work.
 const (
 	pollInterval = 1024
@@ -84,6 +90,9 @@ type Heap struct {
 	threshold int        // the value of allocated above which the limits are examined again
 	reserved  int        // bytes taken from the Pool
 	buffered  int        // the capacity of unfinished Buffers, which a measurement cannot reach
+
+	// Account may be nil, and may be changed between runs.
+	Account Account
 
 	// LastID is the identifier that was last given to an object. Identifiers take the place of addresses, which would
 	// make runs irreproducible. A host that keeps objects for a later run must restore LastID after State.Reset.
@@ -164,6 +173,11 @@ func (h *Heap) checkLimits(n int) {
 		if h.live > h.limits.Memory {
 			panic(Halt{ErrMemory})
 		}
+		if h.Account != nil {
+			if err := h.Account.SetLiveBytes(h.live); err != nil {
+				panic(Halt{err})
+			}
+		}
 		if !h.extendReservation() {
 			panic(Halt{ErrSharedMemory})
 		}
@@ -173,7 +187,9 @@ func (h *Heap) checkLimits(n int) {
 // measureInterval returns how many bytes may be allocated between the last measurement and the next.
 func (h *Heap) measureInterval() int {
 	interval := max(2*h.live, minMeasureInterval)
-	if p := h.limits.Pool; p != nil && p.Used() < p.Size/4 {
+	if h.Account != nil { // It does not know what has been allocated since the last measurement.
+		interval = max(h.live/2, minMeasureInterval)
+	} else if p := h.limits.Pool; p != nil && p.Used() < p.Size/4 {
 		interval = max(interval, p.Size/8)
 	}
 	return min(interval, max(h.limits.Memory-h.live, h.limits.Memory/8))

@@ -45,8 +45,13 @@ const maxIntBytes = 20
 
 // readSet reads a set of n members in chunks.
 func readSet(t *saga.Tx, key []byte, n int) set.Members {
+	var text peakText
+	text.reserve(t, n*typicalMemberBytes)
 	b := set.NewBuilder(make([]byte, 0, n*typicalMemberBytes), n)
-	readChunks(t, key, func(n int, members []byte) { b.AddAll(n, members) })
+	readChunks(t, key, func(n int, members []byte) {
+		text.reserve(t, len(b.Bytes())+len(members))
+		b.AddAll(n, members)
+	})
 	return b.End('*')
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/geo"
 	"github.com/troupedb/troupe/shard/types/zset"
@@ -27,7 +28,9 @@ func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElem
 			return nil, false
 		}
 		chunk := geo.ParseChunk(resp)
+		t.Reserve(len(resp))
 		for rest := chunk.Found; len(rest) > 0; {
+			t.Reserve(engine.BufferCopies * zsetElementBytes)
 			var v [3]reply.Value
 			for i := range v {
 				v[i], rest = reply.Parse(rest)

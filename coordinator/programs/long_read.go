@@ -45,6 +45,7 @@ func joinText(t *saga.Tx, args [][]byte, first []byte, more bool) {
 	for more {
 		var part []byte
 		part, more = readSlice(t, args)
+		reserveText(t, len(part))
 		parts, size = append(parts, part), size+len(part)
 		t.CheckReplyLimit(size - int(t.Env().Shards.Config().MaxBulkLen)) // A reply may exceed its limit by one value.
 	}

@@ -76,7 +76,7 @@ func readSets(t *saga.Tx, sets []setInput, total int) {
 	if len(steps) == 0 {
 		return
 	}
-	t.Do(steps)
+	fetchInputs(t, steps)
 	for i := range sets {
 		if sets[i].members == nil {
 			sets[i].members, steps = steps[0].Reply, steps[1:]
@@ -98,7 +98,7 @@ func querySets(t *saga.Tx, limit []byte, keys [][]byte) (sets []setInput, ok boo
 	for i, key := range keys {
 		steps[i] = saga.Step{Cmd: cmd, Args: t.StepArgs(nil, key, limit), Key: 1}
 	}
-	t.Do(steps)
+	fetchInputs(t, steps)
 	sets = make([]setInput, len(keys))
 	for i := range steps {
 		b := steps[i].Reply
@@ -125,7 +125,7 @@ func (in *setInput) readAll(t *saga.Tx) set.Members {
 	if t.Mode().RestartIfLarge(int(in.size)) {
 		return readSet(t, in.key, int(in.size))
 	}
-	return t.DoOne(t.Find("smembers"), nil, in.key)
+	return fetchInput(t, "smembers", nil, in.key)
 }
 
 // typicalMemberBytes is the estimated size of a member in a reply.
@@ -135,10 +135,11 @@ const typicalMemberBytes = 16
 // set.DiffStep.
 func (in *setInput) filter(t *saga.Tx, step string, members set.Members) set.Members {
 	if in.members == nil {
-		if t.Mode().RestartIfLarge(members.Parse().Remaining) {
+		// The replies of whole steps would accumulate, one for each input.
+		if t.Mode().RestartIfLarge(members.Parse().Remaining) || t.Mark() > maxChunkBytes {
 			return filterInChunks(t, step, in.key, members)
 		}
-		return t.DoOne(t.Find(step), nil, in.key, members)
+		return fetchInput(t, step, nil, in.key, members)
 	}
 	index := newMemberIndex(t, int(in.size))
 	index.indexInPlace(in.members)

@@ -111,6 +111,7 @@ func subtractByReading(t *saga.Tx, members set.Members, others []setInput) set.M
 	total := totalMembers(others)
 	readSets(t, others, total)
 	excluded := set.NewBuilder(nil, total)
+	t.Reserve(bucketBytes * bucketCount(total))
 	index := newMemberIndex(t, total)
 	for i := range others {
 		index.addAll(&excluded, others[i].members)

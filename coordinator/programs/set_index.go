@@ -29,12 +29,14 @@ func newMemberIndex(t *saga.Tx, n int) memberIndex {
 // emptyBuckets returns enough empty buckets to index n entries at a load factor of at most one half. The next call may
 // reuse their memory.
 func emptyBuckets(t *saga.Tx, n int) []uint64 {
-	size := 1 << bits.Len(uint(2*n))
+	size := bucketCount(n)
 	if size > maxReusedBuckets {
 		return make([]uint64, size)
 	}
 	return t.Index(size)
 }
+
+func bucketCount(n int) int { return 1 << bits.Len(uint(2*n)) }
 
 // maxReusedBuckets is the size of the largest index whose memory is reused.
 const maxReusedBuckets = 4096

@@ -195,7 +195,7 @@ func limitedCard(t *saga.Tx, key []byte, isSet bool, limit int64, countCommon fu
 		if !isSet {
 			scan, args = "zscan", append(args, []byte("NOSCORES"))
 		}
-		_, b := reply.Parse(t.DoOne(t.Find(scan), args...))
+		_, b := reply.Parse(fetchInput(t, scan, args...))
 		next, b := reply.Parse(b)
 		n += int64(countCommon(b))
 		if cursor = next.Bulk; n >= limit || string(cursor) == "0" {

@@ -102,6 +102,7 @@ func writeUnion(t *saga.Tx, w *reply.Writer, sets []setInput) {
 		return
 	}
 	found := set.NewBuilder(slices.Grow(w.Buf, len(sets[largest].members)), total)
+	t.Reserve(bucketBytes * bucketCount(total-largestSize))
 	index := newMemberIndex(t, total-largestSize)
 	for i := range sets {
 		if i != largest {

@@ -80,9 +80,9 @@ func TestCostlySketchMergesAreRefused(t *testing.T) {
 	n := newSketchNode(t, testChunk)
 	n.expect("TDIGEST.MERGE c 5000"+strings.Repeat(" d", 5000)+" COMPRESSION 80000", "-"+string(sketch.ErrTooMuchWork))
 	n.expect("TDIGEST.MERGE c 1 d COMPRESSION 80001",
-		"-"+string(tdigest.ErrResultTooLarge)+": compression must be at most 80000")
+		"-"+string(tdigest.ErrResultTooLarge)+": compression must be at most 80000; nothing was done")
 	n.config.MaxBulkLen = 1 << 20
-	n.expect("TDIGEST.MERGE c 1 d COMPRESSION 80000", "-"+string(tdigest.ErrResultTooLarge))
+	n.expect("TDIGEST.MERGE c 1 d COMPRESSION 80000", "-"+string(tdigest.ErrResultTooLarge)+"; nothing was done")
 }
 
 func TestRepeatedSketchesNeedNoMoreReads(t *testing.T) {

@@ -32,11 +32,12 @@ type sorter struct {
 	t       *saga.Tx
 	scratch *sortScratch
 	sortQuery
-	elements reply.Writer // the elements as bulk strings
-	offsets  []int        // offset of each element in elements
-	order    []sortItem   // nil if the elements keep their original order
-	found    reply.Writer // values fetched in the last round
-	excess   int          // bytes charged against the reply limit; see sortLookupBytes
+	elements      reply.Writer // the elements as bulk strings
+	offsets       []int        // offset of each element in elements
+	order         []sortItem   // nil if the elements keep their original order
+	found         reply.Writer // values fetched in the last round
+	names, values peakText     // of the lookups of one round
+	excess        int          // bytes charged against the reply limit; see sortLookupBytes
 }
 
 func sortElements(t *saga.Tx) {
@@ -114,6 +115,8 @@ func (s *sorter) load() bool {
 			return false
 		}
 		chunk, elements := sort.ParseChunk(resp)
+		reserveText(t, len(elements))
+		t.Reserve(chunk.Elements * sortElementBytes)
 		at := step[0].Offset() + len(resp) - len(elements)
 		s.offsets = slices.Grow(s.offsets, chunk.Elements)
 		for range chunk.Elements {
@@ -242,6 +245,7 @@ func (o *sortStore) add(text, _ []byte) {
 	if o.limited {
 		o.t.CheckReplyLimit(o.bytes)
 		o.bytes += len(text)
+		o.t.Reserve(len(text) + 1)
 	}
 	last := len(o.chunks) - 1
 	if o.chunks[last] = o.chunks[last].Add(text); len(o.chunks[last]) >= storeChunkBytes {

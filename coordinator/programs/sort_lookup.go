@@ -69,6 +69,7 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 		size := len(l.prefix) + len(s.elements.Buf)/len(s.offsets) + len(l.suffix)
 		nameBytes += n * size
 		s.t.CheckReplyLimit(nameBytes)
+		s.names.reserve(s.t, nameBytes+(i+1)*n*sortKeyBytes)
 		patternBytes := len(l.prefix) + len(l.suffix)
 		for _, field := range l.fields {
 			patternBytes += len(field)
@@ -90,6 +91,7 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 	}
 	s.found.Limit(s.t.ReplyLimit())
 	runMultiKeyReads(s.t, &s.found, reads...)
+	s.values.reserve(s.t, len(s.found.Buf))
 	for i, l := range plan {
 		l.offsets, l.last.i = slices.Grow(l.offsets[:0], n), -1
 		for range n {

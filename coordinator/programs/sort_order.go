@@ -26,6 +26,7 @@ func (s *sorter) rank(from, end int, gets []*sortLookup, singleRound bool) bool 
 	s.order = order
 	weights := make([][]byte, 0)
 	if s.alpha && s.by != nil {
+		s.t.Reserve(n * sortWeightBytes)
 		weights = make([][]byte, n)
 	}
 	ok := true
@@ -83,6 +84,9 @@ func (s *sorter) fetchWeights(setWeight func(element int, weight []byte), gets [
 		}
 		n := min(sortChunk, len(s.offsets)-from)
 		s.fetch(plan, n, func(i int) int { return from + i })
+		if s.alpha {
+			s.t.Reserve(len(s.found.Buf))
+		}
 		for i := range n {
 			weight, _ := plan[0].value(&s.found, i, 0)
 			setWeight(from+i, weight)

@@ -34,7 +34,7 @@ func (src *sourceStrings) load(t *saga.Tx) {
 			src.values[s.index] = s.bytes
 			continue
 		}
-		t.CheckMemory(s.size * len(src.large))
+		t.Reserve(s.size)
 		value, perStep := make([]byte, s.size), t.Env().Chunks.BytesPerStep
 		for from, mark := 0, t.Mark(); from < s.size; from += perStep {
 			copy(value[from:], s.chunk(t, from, min(from+perStep, s.size)))

@@ -177,7 +177,7 @@ func lcs(t *saga.Tx) {
 	a, b := sources.values[0], sources.values[1]
 	if l, ok := str.NewLCS(a, b, t.Args[3:], t.Env().Shards.Config().MaxBulkLen, t.Out); ok {
 		t.Mode().RestartIfLarge(l.Cost())
-		t.CheckMemory(l.Memory())
+		t.Reserve(l.Memory())
 		l.Write(t.Out)
 	}
 }

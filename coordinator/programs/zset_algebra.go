@@ -103,6 +103,7 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 			size += int(inputs[i].size)
 		}
 	}
+	t.Reserve(size * zsetElementBytes)
 	if t.Mode().RestartIfLarge(size) {
 		readZsetsInChunks(t, inputs)
 		return
@@ -122,7 +123,7 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 	if len(steps) == 0 {
 		return
 	}
-	t.Do(steps)
+	fetchInputs(t, steps)
 	for i := range inputs {
 		if in := &inputs[i]; in.needsFetch() {
 			in.entries, steps = steps[0].Reply, steps[1:]

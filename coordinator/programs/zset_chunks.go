@@ -12,10 +12,13 @@ import (
 
 // readZset returns n elements of a sorted set, starting at rank first, as an encoded array of members and scores.
 func readZset(t *saga.Tx, key []byte, first, n int) []byte {
+	var text peakText
+	text.reserve(t, n*typicalEntryBytes)
 	b := set.NewBuilder(make([]byte, 0, n*typicalEntryBytes), 2*n)
 	for limit := num.AppendInt(nil, int64(t.Env().Chunks.PerStep)); b.Len < 2*n; {
 		got, entries := zset.ParseChunk(
 			runTransient(t, zset.ChunkStep, nil, key, num.AppendInt(nil, int64(first+b.Len/2)), limit))
+		text.reserve(t, len(b.Bytes())+len(entries))
 		b.AddAll(2*got, entries)
 	}
 	return b.End('*')
@@ -75,7 +78,7 @@ func eachChunk(t *saga.Tx, elements []zsetElement, f func(first int, chunk []zse
 // selectRangeEntries returns the encoded elements that ZRANGESTORE selects from its source, or an error reply.
 func selectRangeEntries(t *saga.Tx) []byte {
 	args := append([][]byte{nil, t.Args[2], num.AppendInt(nil, int64(t.Env().Chunks.MaxInline))}, t.Args[3:]...)
-	resp := t.DoOne(t.Find(zset.SelectSmallStep), args...)
+	resp := fetchInput(t, zset.SelectSmallStep, args...)
 	v, rest := reply.Parse(resp)
 	if v.Len != 2 || rest[0] != ':' {
 		return resp

@@ -199,7 +199,7 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 		}
 		steps = append(steps, saga.Step{Cmd: cmd, Args: args[from:len(args):len(args)], Key: 1})
 	}
-	t.Do(steps)
+	fetchInputs(t, steps)
 	for i := range q.inputs {
 		in := &q.inputs[i]
 		if in.repeat {

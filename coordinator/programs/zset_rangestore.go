@@ -46,6 +46,7 @@ func zrangestore(t *saga.Tx) {
 		t.Out.Error(reply.Error(v.Bulk))
 		return
 	}
+	t.Reserve(v.Len / 2 * zsetElementBytes)
 	elements := make([]zsetElement, v.Len/2)
 	for i := range elements {
 		var member, score reply.Value

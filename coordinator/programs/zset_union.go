@@ -79,6 +79,7 @@ func (q *zsetQuery) union(t *saga.Tx) []zsetElement {
 			total += int(q.inputs[i].size)
 		}
 	}
+	t.Reserve(bucketBytes * bucketCount(total))
 	merged := make([]zsetElement, 0, total)
 	index := newElementIndex(t, total)
 	for i := range q.inputs {

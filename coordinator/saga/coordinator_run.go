@@ -107,6 +107,7 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 				panic(p)
 			}
 		}()
+		defer r.tx.releaseMemory()
 		defer r.closeWorkspace()
 		r.yield = yield
 		if program := e.registry.programs[call.Cmd.ID]; withWorkspace {
@@ -209,6 +210,7 @@ func (r *run) do(t *Tx, steps []Step, w *reply.Writer) {
 		r.runAtShards(t, steps, w)
 	}
 	checkLimit(w)
+	r.accountForOutput()
 }
 
 // lockedShards implements executor.

@@ -125,6 +125,10 @@ func (t *Tx) runScript(request script.Request) {
 		}
 	}
 	req.Seed, req.Caller, req.MemoryLimit = t.random.Uint64(), caller, t.scriptMemoryLimit()
+	if node := t.nodeMemory(); node.Limited() && t.Call.Limits != engine.Unlimited {
+		req.Account = caller
+		defer t.memory.script.Resize(node, 0)
+	}
 	if r, isInline := t.exec.(*Runner); isInline {
 		req.Affinity = r.number
 	}

@@ -233,6 +233,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	clear(t.stepArgs)
 	t.stepArgs = slices.Grow(t.stepArgs[:0], maxReusedStepArgs)
 	defer func() {
+		t.releaseMemory()
 		if ok {
 			return
 		}

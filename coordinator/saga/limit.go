@@ -1,6 +1,7 @@
 package saga
 
 import (
+	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -26,11 +27,48 @@ func (t *Tx) checkReply(out []byte) {
 	}
 }
 
-// CheckMemory calls AbortAtLimit unless the node has room for n bytes that the program is about to allocate.
-func (t *Tx) CheckMemory(n int) {
-	if t.Call.Limits != engine.Unlimited && !t.env.Shards.Memory.HasRoomForCall(int64(n)) {
+// workingMemory is what a run holds of its node's allowance for calls.
+type workingMemory struct {
+	program engine.Reservation // see Tx.Reserve
+	script  engine.Reservation // the Lua values, as of their last measurement
+	output  engine.Reservation // the replies of a transaction so far, and the messages that wait for the commit
+}
+
+func (t *Tx) nodeMemory() *engine.Memory { return &t.env.Shards.Memory.Memory }
+
+// Reserve accounts for n bytes that the running program keeps until it returns. It calls AbortAtLimit if the node has no
+// room for them.
+func (t *Tx) Reserve(n int) {
+	r := &t.memory.program
+	if !r.Resize(t.nodeMemory(), r.Size()+n) && t.Call.Limits != engine.Unlimited {
 		t.AbortAtLimit(reply.ErrCallMemory)
 	}
+}
+
+// releaseMemory must be called however a run ends.
+func (t *Tx) releaseMemory() {
+	t.memory.program.Resize(t.nodeMemory(), 0)
+	t.memory.output.Resize(t.nodeMemory(), 0)
+}
+
+// accountForOutput makes the run's output and its other memory leave less room for each other.
+func (r *run) accountForOutput() {
+	node, size := r.tx.nodeMemory(), r.tx.deferredBytes
+	if len(r.call.Queue) > 0 {
+		size += len(r.out.Buf)
+	}
+	r.tx.memory.output.Resize(node, size) // Only the reply limit refuses output, so that any one value can be read.
+	node.ShareWithReply(&r.out)
+}
+
+// SetLiveBytes implements lua.Account.
+func (c *scriptCaller) SetLiveBytes(n int) error {
+	node := c.t.nodeMemory()
+	if !c.t.memory.script.Resize(node, n) {
+		return script.Abort{Reason: reply.ErrCallMemory}
+	}
+	node.ShareWithReply(c.t.Out)
+	return nil
 }
 
 // ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
@@ -82,10 +120,12 @@ func (c *Coordinator) mayExceedLimit() bool {
 // exceeded the limit or there can be no later one, because that is rare and the check allocates.
 func (c *Coordinator) limitClass() engine.LimitClass {
 	mayBeExempt := c.largeInput || c.run.irreversible
-	if c.run.loading || mayBeExempt && c.mayExceedLimit() { // A fetch has its own limit; see maxKeysPerFetch.
+	switch {
+	case c.run.loading, c.call.Limits == engine.Unlimited: // A fetch has its own limit; see maxKeysPerFetch.
 		return engine.Unlimited
-	}
-	if c.call.Batch != nil && c.call.Limits == engine.Normal {
+	case mayBeExempt && c.mayExceedLimit():
+		return engine.LargeInput
+	case c.call.Batch != nil && c.call.Limits == engine.Normal:
 		return engine.Batched
 	}
 	return c.call.Limits
@@ -99,6 +139,8 @@ func (c *Coordinator) onRoundTooLarge() {
 		c.fail(reason)
 	case c.call.Batch == nil && !c.largeInput && c.mayExceedLimit():
 		c.largeInput = true
+	case c.largeInput && c.mayExceedLimit():
+		c.fail(reply.ErrCallMemory)
 	default:
 		c.failTooLarge()
 	}

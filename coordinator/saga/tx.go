@@ -227,6 +227,7 @@ type Tx struct {
 	// timeSlice is the time for which the program may occupy an event loop. A new one begins after each wait.
 	timeSlice timeslice.Slice
 	buffers
+	memory        workingMemory
 	onCommit      []func()
 	deferred      []func()
 	deferredBytes int               // see ReserveDeferred
@@ -433,6 +434,7 @@ func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
 	}
 	outerArgs, outerCmd, outerNested, outerSteps, scratchLen := t.Args, t.Cmd, t.Nested, t.steps, len(t.scratch.Buf)
 	t.Args, t.Cmd, t.Nested, t.steps, t.replyUnused = args, cmd, true, nil, false
+	defer t.memory.program.Resize(t.nodeMemory(), t.memory.program.Size())
 	t.env.registry.programs[cmd.ID](t)
 	t.Args, t.Cmd, t.Nested, t.steps = outerArgs, outerCmd, outerNested, outerSteps
 	t.scratch.Buf = t.scratch.Buf[:scratchLen]

@@ -66,6 +66,8 @@ type Request struct {
 	// MemoryLimit, if not 0, replaces Options.MemoryLimit. If the script then runs out of memory, Run returns an Abort
 	// whose reason is a reply.Error, so that the caller can undo the script's writes.
 	MemoryLimit int
+	// Account, if not nil, is charged with the memory of the script. Its errors must be of the type Abort.
+	Account lua.Account
 	// OnEventLoop forbids compiling a text longer than maxInlineCompile. Run returns an Abort instead, with OutOfSteps
 	// as the reason, so OutOfSteps must be set too.
 	OnEventLoop bool
@@ -198,6 +200,7 @@ func isAbort(err error) bool {
 func (m *vm) begin(req *Request, c *compiled) {
 	m.req, m.resp, m.random = req, reply.RESP2, stdlib.Random(req.Seed)
 	m.state.SetMemoryLimit(cmp.Or(req.MemoryLimit, m.engine.opts.MemoryLimit))
+	m.state.Account = req.Account
 	m.state.Borrowed = c.chunk.Size
 	for _, key := range req.Keys {
 		m.state.Borrowed += len(key)
@@ -262,6 +265,7 @@ const (
 
 // finish releases everything that belonged to the run.
 func (m *vm) finish() {
+	m.state.Account = nil
 	m.state.Reset()
 	m.keys.Clear()
 	m.argv.Clear()

@@ -103,8 +103,8 @@ func (s *Store) clientMemoryLimit() int64 {
 	return 0
 }
 
-// maxReply returns the maximum reply size in bytes. If proto-max-reply-len is not set, the limit is a quarter of
-// maxmemory, clamped to fixed bounds. It is only a quarter because a growing reply briefly occupies up to three times
+// maxReply returns the maximum reply size in bytes. If proto-max-reply-len is not set, the limit is an eighth of
+// maxmemory, clamped to fixed bounds. It is only an eighth because a growing reply briefly occupies up to three times
 // its size.
 func (s *Store) maxReply() int {
 	const minBytes, maxBytes = 1 << 20, 1 << 40 // with a lower limit even COMMAND DOCS and CONFIG would fail
@@ -112,7 +112,7 @@ func (s *Store) maxReply() int {
 		return int(min(max(n, minBytes), maxBytes))
 	}
 	if memory := s.number("maxmemory"); memory > 0 {
-		return int(min(max(memory/4, engine.MinAutoMaxReply), engine.DefaultMaxReply))
+		return int(min(max(memory/8, engine.MinAutoMaxReply), engine.DefaultMaxReply))
 	}
 	return engine.DefaultMaxReply
 }

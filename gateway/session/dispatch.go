@@ -117,19 +117,35 @@ func (s *Session) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 	}
 }
 
-// stepBytes estimates the memory that a call needs for each of its keys and queued commands, on top of their text.
-const stepBytes = 512
+const (
+	// stepBytes estimates the memory that a call needs for each of its keys and queued commands, on top of their text.
+	stepBytes = 512
+	// textCopies counts the copies of that text: in the client's buffer, in the call, and on the way to the shards.
+	textCopies = 3
+	// uncheckedCallBytes is the estimate up to which a call always starts.
+	uncheckedCallBytes = engine.InlineElements * stepBytes
+)
 
-// hasRoomFor reports whether the node has enough memory to start a call.
+// hasRoomFor reports whether the node has enough memory to start a call. A call with one step always starts, as a
+// plain SET does.
 func (s *Session) hasRoomFor(call *saga.Call) bool {
 	if s.input.settings.MaxMemory == 0 || call.Limits == engine.Unlimited {
 		return true
 	}
-	steps := s.countSteps(call.Cmd, call.Args)
+	steps, text := s.countSteps(call.Cmd, call.Args), textBytes(call.Args)
 	for i := range call.Queue {
 		steps += s.countSteps(call.Queue[i].Cmd, call.Queue[i].Args)
+		text += textBytes(call.Queue[i].Args)
 	}
-	return steps <= engine.InlineElements || s.Server.Shards.Memory.HasRoomForCall(int64(steps)*stepBytes)
+	n := int64(steps)*stepBytes + text*textCopies
+	return steps == 1 || n <= uncheckedCallBytes || s.Server.Shards.Memory.HasRoomForCall(n)
+}
+
+func textBytes(args [][]byte) (n int64) {
+	for _, arg := range args {
+		n += int64(len(arg))
+	}
+	return n
 }
 
 // countSteps returns an upper bound on the number of a command's keys, and at least 1.

@@ -332,7 +332,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 
 // runSteps runs a task's steps. If the task has to yield, the result is Waiting, and t.Steps holds the remaining ones.
 func (e *Engine) runSteps(b *branch, t *Task) TaskResult {
-	w, limit := &e.branches.writer, e.cfg.ReplyLimit(t.Limits)
+	w, limit := &e.branches.writer, e.roundReplyLimit(t.Limits)
 	*w = reply.Writer{Proto: t.Proto, Buf: t.Out, Errs: t.Errs, Budget: t.Budget}
 	if t.DiscardReplies {
 		w.Buf = e.branches.discarded[:0]
@@ -375,6 +375,9 @@ func (e *Engine) tryStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) TaskR
 	case spent:
 		return Waiting
 	}
+	if e.memory.limited {
+		e.memory.node.ShareWithReply(w)
+	}
 	from, before := len(w.Buf), e.markMemory(b)
 	e.abandoned = false
 	changes, expired := e.Changes, e.KS.ExpiredTotal()
@@ -386,12 +389,12 @@ func (e *Engine) tryStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) TaskR
 		}
 		w.Buf = w.Buf[:from]
 		return Waiting
-	case e.abandoned, w.Exceeded(), t.async && !t.admitLateReply(len(out), e.cfg.ReplyLimit(t.Limits)):
+	case e.abandoned, w.Exceeded(), t.async && !t.admitLateReply(len(out), e.roundReplyLimit(t.Limits)):
 		return TooLarge
 	case reply.LimitError(out) != "":
 		t.LimitError = reply.LimitError(out)
 		return TooLarge
-	case e.memory.limited && !e.chargeStep(b, s, before) && t.Limits != Unlimited:
+	case e.memory.limited && !e.chargeStep(b, s, before, from) && t.Limits != Unlimited:
 		t.LimitError = reply.ErrCallMemory
 		return TooLarge
 	case !s.Expect.MetBy(out):

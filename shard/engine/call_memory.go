@@ -1,6 +1,11 @@
 package engine
 
-import "github.com/troupedb/troupe/shard/command"
+import (
+	"math"
+
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
 
 // maxmemory is checked before a call, which can then create any amount of data, and keeps everything that it replaces
 // until it ends. This file limits both. See docs/internals/budgets.md.
@@ -16,17 +21,79 @@ const (
 	// deletionBytes is what a deletion may add without being charged, besides its journal. It covers its lock, its
 	// event and its part of the log.
 	deletionBytes = 768
+	// ordinaryBytes is the working memory, and the reply, that a call may have regardless of other calls.
+	ordinaryBytes = 8 << 20
+	// BufferCopies is the memory that a growing buffer needs for each of its bytes, because growing copies it.
+	BufferCopies = 2
 )
 
 // CallAllowance returns the number of bytes by which the running calls of a node may exceed maxMemory.
 func CallAllowance(maxMemory int64) int64 { return max(maxMemory/overshootDivisor, minCallAllowance) }
 
-// HasRoomForCall reports whether the running calls may take n more bytes. They may use whatever is free of maxmemory,
-// and their allowance even if the data has already exceeded it.
-func (m *Memory) HasRoomForCall(n int64) bool {
+// callRoom returns how many more bytes the running calls may take, which can be negative. They may use whatever is free
+// of maxmemory, and their allowance even if the data has already exceeded it.
+func (m *Memory) callRoom() int64 {
 	limit := m.limit.Load()
-	allowance := CallAllowance(limit)
-	return limit == 0 || m.callGrowth.Load()+n <= allowance || m.Used()+m.callOverhead.Load()+n <= limit+allowance
+	if limit == 0 {
+		return math.MaxInt
+	}
+	return CallAllowance(limit) + max(-m.callGrowth.Load(), min(limit, math.MaxInt/2)-m.Used()-m.callOverhead.Load())
+}
+
+// HasRoomForCall reports whether the running calls may take n more bytes.
+func (m *Memory) HasRoomForCall(n int64) bool { return n <= m.callRoom() }
+
+// bufferRoom returns the number of bytes by which a call may extend a buffer.
+func (m *Memory) bufferRoom() int { return int(max(m.callRoom()/BufferCopies, ordinaryBytes)) }
+
+// ShareWithReply lowers the limit of w to the room that is left, once the running calls have used half of their
+// allowance. A call could otherwise take all of the allowance and a reply of the maximum size as well.
+func (m *Memory) ShareWithReply(w *reply.Writer) {
+	if limit := m.limit.Load(); limit > 0 && m.callGrowth.Load() > CallAllowance(limit)/2 {
+		w.Tighten(m.bufferRoom())
+	}
+}
+
+// Reservation is working memory that counts toward the allowance for calls, apart from its first ordinaryBytes. Its
+// owner must eventually resize it to 0.
+type Reservation struct{ size int }
+
+// Size returns the reserved bytes.
+func (r *Reservation) Size() int { return r.size }
+
+// Resize sets the size in bytes. It returns false if the reservation has grown beyond the node's room.
+func (r *Reservation) Resize(node *Memory, size int) bool {
+	change := int64(max(size, ordinaryBytes) - max(r.size, ordinaryBytes))
+	r.size = size
+	return change == 0 || node.addWorkingMemory(change)
+}
+
+func (m *Memory) addWorkingMemory(n int64) (fits bool) {
+	m.callOverhead.Add(n)
+	m.callGrowth.Add(n)
+	return n < 0 || m.HasRoomForCall(0)
+}
+
+// Reserve is Reservation.Resize for a command. The commands of an upstream server or an archive are never refused.
+func (c *Ctx) Reserve(r *Reservation, size int) bool {
+	node := c.engine.memory.node
+	return node == nil || r.Resize(node, size) || c.Cfg.HasUpstream() || c.Cfg.Standby
+}
+
+// BufferRoom returns the number of bytes by which a command may extend a buffer whose final size it cannot predict.
+func (c *Ctx) BufferRoom() int {
+	if !c.engine.memory.limited {
+		return math.MaxInt / BufferCopies
+	}
+	return c.engine.memory.node.bufferRoom()
+}
+
+// roundReplyLimit returns the limit on the replies of a round in bytes, or 0 for no limit.
+func (e *Engine) roundReplyLimit(class LimitClass) int {
+	if class == LargeInput && e.memory.limited {
+		return max(e.memory.node.bufferRoom(), e.cfg.ReplyLimit(Normal))
+	}
+	return e.cfg.ReplyLimit(class)
 }
 
 // branchMemory accounts for the memory of a branch, in bytes.
@@ -67,7 +134,8 @@ func (e *Engine) markMemory(b *branch) memoryMark {
 
 // chargeStep accounts for a step that has run, and reports whether its call may continue. Deleting costs nothing,
 // because a full node could otherwise not be emptied. The writes of an upstream server or an archive are never refused.
-func (e *Engine) chargeStep(b *branch, s *SagaStep, before memoryMark) bool {
+// replied is the size of the round's earlier replies.
+func (e *Engine) chargeStep(b *branch, s *SagaStep, before memoryMark, replied int) bool {
 	m, after := &b.memory, e.markMemory(b)
 	held := int(after.journal) + b.logged.Size() + m.locksAndEvents
 	data, overhead := after.data-before.data, int64(held-m.measured)
@@ -83,5 +151,5 @@ func (e *Engine) chargeStep(b *branch, s *SagaStep, before memoryMark) bool {
 	m.node = e.memory.node
 	m.report()
 	e.reportMemory(1)
-	return !grown || m.node.HasRoomForCall(0) || e.cfg.HasUpstream() || e.cfg.Standby
+	return !grown || m.node.HasRoomForCall(int64(replied)) || e.cfg.HasUpstream() || e.cfg.Standby
 }

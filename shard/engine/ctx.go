@@ -36,8 +36,8 @@ type Ctx struct {
 // and the command is run again off the event loop. Under Probation, the command fails instead. Reads are cheaper than
 // writes, so readsPerWrite reads count as one element of the budget.
 func (c *Ctx) ExceedsBudget(n int) bool {
-	if n/readsPerWrite > InlineElements && c.engine.yielded.scheduler != nil {
-		c.engine.yielded.scheduler.MarkSlow()
+	if n/readsPerWrite > InlineElements {
+		c.engine.yielded.markSlow()
 	}
 	c.engine.abandoned = c.maxElements > 0 && n/readsPerWrite > c.maxElements
 	return c.engine.abandoned

@@ -267,6 +267,9 @@ func (e *Engine) run(r *Request) {
 	}
 	c.engine, c.KS, c.Rand, c.Cfg = e, e.KS, e.rand, e.cfg
 	c.Args, c.Out, c.Name, c.Slice, c.maxElements = r.Args, r.Out, r.Cmd.FullName, nil, r.MaxElements
+	if len(r.Args) > InlineElements {
+		e.yielded.markSlow()
+	}
 	if e.abandoned = r.MaxElements > 0 && len(r.Args) > InlineElements; e.abandoned {
 		return
 	}

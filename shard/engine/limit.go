@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -17,6 +18,8 @@ const (
 	// Batched is like Normal for the rounds of a batch. They fail if they are slow, so that the batch is split and its
 	// other calls do not wait for the slow one.
 	Batched
+	// LargeInput is for a round that fetches a program's input. Only the node's room for calls limits its replies.
+	LargeInput
 	// Unlimited is for steps that copy each value only once. Their replies cannot be larger than the data, so they need
 	// no limit.
 	Unlimited
@@ -36,7 +39,7 @@ func (c *Config) ReplyLimit(class LimitClass) int {
 	switch {
 	case class == Probation:
 		return probationReply
-	case class == Unlimited:
+	case class == Unlimited, class == LargeInput:
 		return 0
 	case c == nil || c.MaxReply == 0:
 		return DefaultMaxReply
@@ -101,6 +104,28 @@ func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 		c.Out.Error(reply.ErrTooLarge)
 	}
 	return !exceeded
+}
+
+// Undoable runs the part of a write that may reach a limit after its first change. If change returns false, its changes
+// are rolled back. If there are any, its reply must end with reply.Undone, and it must not have called Changed.
+func (c *Ctx) Undoable(change func() bool) {
+	if c.KS.Journaling() {
+		change() // The error rolls back the whole call.
+		return
+	}
+	j, outbox, keep := Scratch[keyspace.Journal](c), &c.engine.outbox, false
+	events := len(outbox.events)
+	c.KS.SetJournal(j)
+	defer func() {
+		c.KS.SetJournal(nil)
+		if keep {
+			c.KS.Commit(j)
+			return
+		}
+		c.KS.Rollback(j)
+		outbox.events = outbox.events[:events]
+	}()
+	keep = change()
 }
 
 const (

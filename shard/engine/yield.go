@@ -46,6 +46,12 @@ func (y *yieldedWork) maxElements() int {
 	return InlineElements
 }
 
+func (y *yieldedWork) markSlow() {
+	if y.scheduler != nil {
+		y.scheduler.MarkSlow()
+	}
+}
+
 func (y *yieldedWork) schedule() {
 	if !y.scheduled {
 		y.scheduled = true
@@ -96,5 +102,9 @@ func (e *Engine) TooSlowHere(t *Task) bool {
 			keys += b.time.locks + b.journal.Len()
 		}
 	}
-	return keys*elementsPerKey > InlineElements && e.yielded.maxElements() > 0
+	if keys*elementsPerKey <= InlineElements {
+		return false
+	}
+	e.yielded.markSlow()
+	return e.yielded.maxElements() > 0
 }

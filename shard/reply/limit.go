@@ -61,6 +61,13 @@ func (w *Writer) Limit(n int) {
 	}
 }
 
+// Tighten lowers the limit, if there is one, so that at most n more bytes fit.
+func (w *Writer) Tighten(n int) {
+	if w.end-len(w.Buf) > n {
+		w.end = len(w.Buf) + n
+	}
+}
+
 // EndLimit removes the limit and reports whether it was exceeded, in which case the reply is incomplete.
 func (w *Writer) EndLimit() (exceeded bool) {
 	exceeded = w.Exceeded()

@@ -21,6 +21,9 @@ const (
 	probeInterval = time.Second
 	// stallWarningIntervals is the number of intervals after which a blocked node reports itself as not ready.
 	stallWarningIntervals = 5
+	// expensiveWorkFactor multiplies stall-timeout for a shard that has announced expensive work. A failover would not
+	// help, because the client's retry would occupy the promoted replica for just as long.
+	expensiveWorkFactor = 30
 )
 
 // Watchdog probes the event loops and shards of a node. It posts a function to each of them and checks that the
@@ -34,9 +37,10 @@ type Watchdog struct {
 	stop     chan struct{}
 	stall    atomic.Pointer[cluster.Stall]
 
-	probes map[string]*probe // keyed by the name of the loop or shard
-	worst  string            // name of the probe that has waited longest, as of this tick
-	waited int               // number of intervals that the worst probe has waited
+	probes  map[string]*probe // keyed by the name of the loop or shard
+	worst   string            // name of the probe that has waited longest, as of this tick
+	waited  int               // number of intervals that the worst probe has waited
+	blocked int               // the longest wait in intervals, after division by expensiveWorkFactor where that applies
 }
 
 // probe tracks the function that was last posted to a loop or shard. At most one is outstanding.
@@ -91,17 +95,17 @@ func (w *Watchdog) run(clients, replication Loops, shared func() bool) {
 }
 
 func (w *Watchdog) probeAll(clients, replication Loops) {
-	w.worst, w.waited = "", 0
+	w.worst, w.waited, w.blocked = "", 0, 0
 	for i, post := range clients() {
-		w.probe("event loop "+strconv.Itoa(i), 0, post)
+		w.probe("event loop "+strconv.Itoa(i), 0, false, post)
 	}
 	if replication != nil {
 		for _, post := range replication() {
-			w.probe("the replication event loop", 0, post)
+			w.probe("the replication event loop", 0, false, post)
 		}
 	}
 	for i, h := range w.shards.Local() {
-		w.probe("shard "+strconv.Itoa(i), h.Progress(), func(f func()) bool {
+		w.probe("shard "+strconv.Itoa(i), h.Progress(), h.IsSlow(), func(f func()) bool {
 			h.Ping(f)
 			return true
 		})
@@ -109,7 +113,7 @@ func (w *Watchdog) probeAll(clients, replication Loops) {
 }
 
 // probe checks one loop or shard. A change in progress shows that it is not stalled, however long its queue is.
-func (w *Watchdog) probe(name string, progress uint64, post eventloop.PostFunc) {
+func (w *Watchdog) probe(name string, progress uint64, expensive bool, post eventloop.PostFunc) {
 	p := w.probes[name]
 	if p == nil {
 		p = &probe{}
@@ -122,6 +126,11 @@ func (w *Watchdog) probe(name string, progress uint64, post eventloop.PostFunc) 
 		if p.waited++; p.waited > w.waited {
 			w.worst, w.waited = name, p.waited
 		}
+		blocked := p.waited
+		if expensive {
+			blocked /= expensiveWorkFactor
+		}
+		w.blocked = max(w.blocked, blocked)
 		return
 	}
 	p.waited = 0
@@ -134,7 +143,7 @@ func (w *Watchdog) probe(name string, progress uint64, post eventloop.PostFunc) 
 func (w *Watchdog) publish(shared bool) {
 	timeout, _ := strconv.Atoi(w.settings.Value("stall-timeout")) // Config validation only accepts integers.
 	var stall cluster.Stall
-	if timedOut := timeout > 0 && w.waited >= timeout && !shared; timedOut || w.waited >= stallWarningIntervals {
+	if timedOut := timeout > 0 && w.blocked >= timeout && !shared; timedOut || w.waited >= stallWarningIntervals {
 		description := fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited)
 		stall = cluster.Stall{Description: description, TimedOut: timedOut}
 	}

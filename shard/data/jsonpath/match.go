@@ -23,10 +23,21 @@ const (
 // MaxMatches limits the matches of one path, which take 40 bytes each.
 const MaxMatches = 1 << 21
 
+// Budget limits the memory of a Matcher.
+type Budget interface {
+	// ReserveMatches accounts for n more matches, until Matcher.Reset. An error becomes the result of Matcher.Find.
+	ReserveMatches(n int) error
+}
+
+// matchesPerReservation is the number of matches between two calls of a Budget.
+const matchesPerReservation = 4096
+
 // Matcher finds the matches of paths. It can be reused.
 type Matcher struct {
 	// Work is the work that remains. Find subtracts from it.
 	Work int
+	// Budget, if not nil, must allow the memory for large numbers of matches.
+	Budget Budget
 	// found holds the matches so far, followed by those of the operands that are being evaluated.
 	found []jsondoc.Value
 	used  int // the greatest length that found has had
@@ -36,7 +47,8 @@ type Matcher struct {
 }
 
 // Find returns the matches of p in the document root, in the order of RedisJSON. They may repeat or contain each other.
-// The result is valid until the next call, and the caller may change it. The error is ErrTooComplex or ErrPattern.
+// The result is valid until the next call, and the caller may change it. The error is ErrTooComplex, ErrPattern
+// or that of the Budget.
 func (m *Matcher) Find(p *Path, root jsondoc.Value) ([]jsondoc.Value, error) {
 	m.found, m.search, m.err = m.found[:0], m.search+1, ErrTooComplex
 	m.follow(p.steps, root, root)
@@ -64,16 +76,30 @@ func (m *Matcher) spend(n int) bool {
 	return m.Work >= 0
 }
 
+// add appends a match, or ends the search if that exceeds a limit.
+func (m *Matcher) add(v jsondoc.Value) {
+	if len(m.found) == MaxMatches {
+		m.Work = -1
+	}
+	if !m.spend(matchWork) {
+		return
+	}
+	m.found = append(m.found, v)
+	if len(m.found) <= m.used {
+		return
+	}
+	m.used = len(m.found)
+	if m.used%matchesPerReservation == 0 && m.Budget != nil {
+		if err := m.Budget.ReserveMatches(matchesPerReservation); err != nil {
+			m.Work, m.err = -1, err
+		}
+	}
+}
+
 // follow appends the matches of the steps from v on. root is the value for which "$" stands in a filter.
 func (m *Matcher) follow(steps []step, v, root jsondoc.Value) {
 	if len(steps) == 0 {
-		if len(m.found) == MaxMatches {
-			m.Work = -1
-		}
-		if m.spend(matchWork) {
-			m.found = append(m.found, v)
-			m.used = max(m.used, len(m.found))
-		}
+		m.add(v)
 		return
 	}
 	if !m.spend(1) || !v.IsContainer() { // Even the step descendants is followed by one that needs children.

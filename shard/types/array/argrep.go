@@ -156,10 +156,14 @@ const bytesPerElementCost = 32
 
 // search returns the elements of a span that match. ok is false if the command has failed or has been abandoned.
 func (q *grepQuery) search(c *engine.Ctx, a *Array, s span) (found []entry, ok bool) {
-	cost, abandoned := 0, false
+	cost, globBytes, abandoned := 0, int64(0), false
 	a.elements.Each(s.first, s.last, func(index uint64, val []byte) bool {
 		cost += len(q.predicates) * (1 + len(val)/bytesPerElementCost)
 		if abandoned = c.ExceedsBudget(cost + q.regexSteps()/stepsPerElementCost); abandoned {
+			return false
+		}
+		globBytes += int64(q.globs-freeGlobs) * int64(len(val))
+		if globBytes > maxGlobBytes {
 			return false
 		}
 		if q.matches(val) {
@@ -167,6 +171,10 @@ func (q *grepQuery) search(c *engine.Ctx, a *Array, s span) (found []entry, ok b
 		}
 		return len(found) < q.limit && !q.exhausted()
 	})
+	if globBytes > maxGlobBytes {
+		c.Out.Error(errTooManyGlobs)
+		return nil, false
+	}
 	if q.exhausted() {
 		c.Out.Error(errTooComplex)
 	}

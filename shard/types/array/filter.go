@@ -25,7 +25,15 @@ const (
 	stepsPerElementByte = 64
 )
 
+// Each glob pattern that searches (see glob.Searches) reads a whole element. Those beyond the first freeGlobs may read
+// maxGlobBytes in total, which can take about a minute.
 const (
+	freeGlobs          = 4
+	maxGlobBytes int64 = 4 << 30
+)
+
+const (
+	errTooManyGlobs      reply.Error = "ERR too many GLOB predicates for this much data" + reply.Undone
 	errTooManyPredicates reply.Error = "ERR too many predicates, maximum is 250"
 	errRegexEmpty        reply.Error = "ERR regular expression is empty"
 	errRegexTooLong      reply.Error = "ERR regular expression is too long, maximum is 2048 bytes"
@@ -55,6 +63,7 @@ type filter struct {
 	predicates []predicate
 	all        bool // every predicate must hold, and not just one
 	nocase     bool
+	globs      int // the number of glob patterns that search
 
 	budget, granted int    // the steps that are left, and those that have been granted in total
 	lowered         []byte // buffer for an element in lower case
@@ -69,6 +78,8 @@ func (f *filter) add(kind predicateKind, pattern []byte) reply.Error {
 		return errRegexTooLong
 	case kind == byGlob && glob.TooComplex(pattern):
 		return reply.ErrPatternTooComplex
+	case kind == byGlob && glob.Searches(pattern):
+		f.globs++
 	}
 	f.predicates = append(f.predicates, predicate{kind: kind, pattern: pattern})
 	return ""

@@ -24,8 +24,9 @@ var addSpec = command.Spec{
 }
 
 func add(c *engine.Ctx) {
-	var e editor
-	if e.open(c, defaultOptions(c), 1) {
+	v, ok := bytevalue.Open(c, Kind)
+	e := editor{value: v}
+	if ok && e.open(c, defaultOptions(c), 1) {
 		e.add(c.Args[2])
 		bytevalue.Changed(c)
 	}

@@ -75,10 +75,9 @@ type editor struct {
 	work        filter.Work
 }
 
-// open opens or creates the command's filter in order to add n items. If it returns false, the handler must return.
+// open prepares e.value for n more items, and creates it if necessary. If it returns false, the handler must return.
 func (e *editor) open(c *engine.Ctx, o options, n int) (ok bool) {
-	switch e.value, ok = bytevalue.Open(c, Kind); {
-	case !ok:
+	switch {
 	case e.value.Exists():
 		newest, probes := e.chain().measure()
 		e.newest, ok = newest, !c.ExceedsBudget(e.chain().addCost(newest, probes, n))
@@ -140,7 +139,7 @@ func (e *editor) grow() bool {
 		return false
 	}
 	size := uint64(len(ch)) + s.size()
-	if !bytevalue.Check(e.c, e.initialSize, size, errCannotGrow) {
+	if !bytevalue.Check(e.c, e.initialSize, size, filter.ErrTooLarge) {
 		return false
 	}
 	le.PutUint32(e.edit(chainLayers, 4), uint32(ch.layerCount()+1))

@@ -27,14 +27,26 @@ func madd(c *engine.Ctx) { addAll(c, defaultOptions(c), c.Args[2:]) }
 
 // addAll replies with the result for each item. The array ends early at an item that finds a non-scaling filter full.
 func addAll(c *engine.Ctx, o options, items [][]byte) {
-	var e editor
-	if !e.open(c, o, len(items)) {
-		return
+	v, ok := bytevalue.Open(c, Kind)
+	change := func() bool {
+		e := editor{value: v}
+		if !e.open(c, o, len(items)) || !filter.EachItem(c, items, func(item []byte) bool { return !e.add(item) }) {
+			return false
+		}
+		bytevalue.Changed(c)
+		return true
 	}
-	start, n := len(c.Out.Buf), 0
-	for full := false; !full && n < len(items); n++ {
-		full = e.add(items[n])
+	switch {
+	case !ok:
+	case v.Exists() && chain(v.Bytes()).staysWithinLimits(len(items)): // A journal would slow the usual case.
+		change()
+	default:
+		c.Undoable(change)
 	}
-	c.Out.ArrayAt(start, n)
-	bytevalue.Changed(c)
+}
+
+// staysWithinLimits reports whether n more items certainly need neither a new layer nor too much work.
+func (ch chain) staysWithinLimits(n int) bool {
+	newest, probes := ch.measure()
+	return uint64(n) <= layer(ch[newest:]).room() && filter.Work(2*n*probes) <= filter.NewWork(n)
 }

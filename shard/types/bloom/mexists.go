@@ -29,10 +29,10 @@ func mexists(c *engine.Ctx) {
 	}
 	items := c.Args[2:]
 	work := filter.NewWork(len(items))
-	c.Out.Array(len(items))
-	for _, item := range items {
+	filter.EachItem(c, items, func(item []byte) bool {
 		if work.AllowsItem(c) {
 			c.Out.Bool(ch != nil && ch.contains(ch.hash(item), &work))
 		}
-	}
+		return true
+	})
 }

@@ -104,7 +104,7 @@ func create(c *engine.Ctx, width, depth float64) {
 	}
 	size, ok := countmin.Size(uint64(width), uint64(depth))
 	if !ok {
-		c.Out.Error(errTooLarge)
+		c.Out.Error(sketch.SizeError(errTooLarge, width*depth))
 		return
 	}
 	sketch.Create(c, Kind, countmin.Header(uint64(width), uint64(depth), 0), size, errTooLarge)

@@ -157,7 +157,7 @@ func (ch chain) appendPath(path []int, x entry) (_ []int, found bool) {
 func (e *editor) addInNewTable(x entry) bool {
 	tables := e.chain().tableCount()
 	t := e.chain().table(tables)
-	if !bytevalue.Check(e.c, e.initialSize, uint64(t.end()), "ERR Insufficient memory") ||
+	if !bytevalue.Check(e.c, e.initialSize, uint64(t.end()), filter.ErrTooLarge) ||
 		e.mayAbandon && e.c.ExceedsBudget(t.end()/bytevalue.BytesPerRead) {
 		return false
 	}

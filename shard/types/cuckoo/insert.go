@@ -43,12 +43,13 @@ func addAll(c *engine.Ctx, o *options) {
 		c.Out.Error(cmp.Or(err, reply.WrongArity(c.Name)))
 		return
 	}
+	c.Undoable(func() bool { return addItems(c, o, items) })
+}
+
+// addItems replies with the result for each item. It returns false if the command has failed or has been abandoned.
+func addItems(c *engine.Ctx, o *options, items [][]byte) bool {
 	e, ok := open(c, o, len(items))
-	if !ok {
-		return
-	}
-	c.Out.Array(len(items))
-	for _, item := range items {
+	ok = ok && filter.EachItem(c, items, func(item []byte) bool {
 		switch result := e.add(item, o.unique); {
 		case result == refused:
 		case c.Out.Resp3() && !o.unique:
@@ -56,8 +57,12 @@ func addAll(c *engine.Ctx, o *options) {
 		default:
 			c.Out.Int(int64(result))
 		}
+		return true
+	})
+	if ok {
+		bytevalue.Changed(c)
 	}
-	bytevalue.Changed(c)
+	return ok
 }
 
 // InsertItems returns the items among the arguments that follow the key in a valid CF.INSERT or CF.INSERTNX.

@@ -21,9 +21,10 @@ const (
 
 // The error replies that both types have.
 const (
-	ErrNotFound      reply.Error = "ERR not found"
-	ErrExists        reply.Error = "ERR item exists"
-	ErrTooLarge      reply.Error = "ERR Insufficient memory to create filter"
+	ErrNotFound reply.Error = "ERR not found"
+	ErrExists   reply.Error = "ERR item exists"
+	ErrTooLarge reply.Error = "ERR the filter would exceed the maximum allowed size (proto-max-bulk-len)" +
+		reply.Undone
 	ErrBadCapacity   reply.Error = "Bad capacity"
 	ErrUnknownOption reply.Error = "Unknown argument received"
 )

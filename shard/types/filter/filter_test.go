@@ -176,10 +176,12 @@ func TestSizeIsLimited(t *testing.T) {
 	h.Do("CF.RESERVE c 1024 EXPANSION 32768")
 	h.Do("CF.INSERT c ITEMS x x x x")
 	before := h.Snapshot()
-	h.Expect("BF.RESERVE new 1e-300 1073741824", "-ERR Insufficient memory to create filter")
-	h.Expect("CF.RESERVE new 2000000", "-ERR Insufficient memory to create filter")
-	h.Expect("BF.ADD b y", "-ERR problem inserting into filter")
-	h.Expect("CF.ADD c x", "-ERR Insufficient memory")
+	for _, line := range []string{
+		"BF.RESERVE new 1e-300 1073741824", "CF.RESERVE new 2000000", "BF.ADD b y", "CF.ADD c x", "BF.MADD b x y",
+		"BF.INSERT new CAPACITY 1 ERROR 1e-200 EXPANSION 32768 ITEMS x y", "CF.INSERT c ITEMS y z x",
+	} {
+		h.Expect(line, "-ERR the filter would exceed the maximum allowed size (proto-max-bulk-len)"+reply.Undone)
+	}
 	h.Config.MaxBulkLen, h.Config.MaxMemory = 512<<20, 1<<20
 	for _, line := range []string{"BF.RESERVE new 0.01 100000000", "CF.RESERVE new 100000000", "CF.ADD c x"} {
 		h.Expect(line, "-"+string(reply.ErrOOM))
@@ -195,14 +197,21 @@ func TestWorkIsLimited(t *testing.T) {
 	h.Do("BF.INSERT b ERROR 1e-300 ITEMS x")
 	h.Do("CF.RESERVE full 4 MAXITERATIONS 65535 EXPANSION 0")
 	h.Do("CF.RESERVE c 4 MAXITERATIONS 1")
+	h.Do("CF.RESERVE growing 4 MAXITERATIONS 1")
+	h.Do("CF.INSERT c ITEMS" + strings.Repeat(" x", 4000))
+	before := h.Snapshot()
 	for _, line := range []string{
-		"BF.MADD b", "BF.MEXISTS b", "CF.INSERT full ITEMS", "CF.INSERT c ITEMS", "CF.MEXISTS c",
+		"BF.MADD b y", "BF.MEXISTS b", "CF.INSERT full ITEMS", "CF.INSERT growing ITEMS", "CF.MEXISTS c",
 	} {
 		item := " x"
 		if line == "CF.MEXISTS c" {
 			item = " absent"
 		}
-		if got := raw(h, strings.Fields(line+strings.Repeat(item, 60_000))...); !strings.Contains(got, "much work") {
+		got := raw(h, strings.Fields(line+strings.Repeat(item, 60_000))...)
+		if h.Snapshot() != before {
+			t.Errorf("%s has changed its filter", line)
+		}
+		if !strings.Contains(string(reply.LimitError([]byte(got))), "much work") {
 			t.Errorf("%s: the reply ends with %q", line, got[max(len(got)-50, 0):])
 		}
 	}

@@ -54,6 +54,7 @@ type call struct {
 	editor  jsondoc.Editor
 	results results
 	printer jsondoc.Printer
+	memory  engine.Reservation
 }
 
 // handler adapts a command to the engine. run must return an error before it writes a reply or changes anything.
@@ -62,6 +63,7 @@ func handler(run func(*call) error) engine.Handler {
 		c := engine.Scratch[call](ctx)
 		defer c.release()
 		c.Ctx, c.pathBytes, c.isQuick, c.matcher.Work = ctx, 0, true, quickWork
+		c.matcher.Budget = c
 		c.editor.Limit = int(min(ctx.Cfg.MaxBulkLen, maxDocumentBytes))
 		if err := run(c); err != nil && !errors.Is(err, errAbandoned) && !errors.Is(err, errReplied) {
 			ctx.Out.Error(errorReply(err))
@@ -72,6 +74,7 @@ func handler(run func(*call) error) engine.Handler {
 // release drops the references to the key and the arguments, and the buffers that are too large to keep.
 func (c *call) release() {
 	c.unload()
+	c.Reserve(&c.memory, 0)
 	c.Ctx, c.pathErr = nil, nil
 	c.path.Reset()
 	c.matcher.Reset()
@@ -95,6 +98,20 @@ func (c *call) charge(n int) error {
 		return errAbandoned
 	}
 	return nil
+}
+
+// reserve accounts for n more bytes in the command's buffers.
+func (c *call) reserve(n int) error {
+	if !c.Reserve(&c.memory, c.memory.Size()+engine.BufferCopies*n) {
+		return errMemory
+	}
+	return nil
+}
+
+// ReserveMatches implements jsonpath.Budget.
+func (c *call) ReserveMatches(n int) error {
+	const matchBytes = 64 // the value, and its entries in the editor and in the results
+	return c.reserve(n * matchBytes)
 }
 
 // open looks up the key, which need not exist. It also parses the path in the argument at the given index, or the
@@ -209,6 +226,9 @@ func (c *call) parse(text []byte, floats jsondoc.Format) (v jsondoc.Value, err e
 	}
 	if !utf8.Valid(text) {
 		return v, errNotUTF8
+	}
+	if err = c.reserve(len(text)); err != nil {
+		return v, err
 	}
 	start := len(c.input.Buf)
 	if err = c.input.Parse(text, floats); err != nil {

@@ -29,6 +29,7 @@ const (
 const (
 	errTooLarge   commandError = "ERR the JSON document would exceed proto-max-bulk-len" + reply.Undone
 	errTooComplex commandError = "ERR the path needs too much work for this document" + reply.Undone
+	errMemory                  = commandError(reply.ErrCallMemory)
 )
 
 // errAbandoned ends a command without a reply, so that it runs again off the event loop; see engine.Ctx.ExceedsBudget.

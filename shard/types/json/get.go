@@ -109,7 +109,7 @@ func (c *call) getText() error {
 		return nil
 	}
 	if err == nil {
-		err = printMatches(c.beginText(), matches, c.path.Legacy)
+		err = c.printMatches(c.beginText(), matches, c.path.Legacy)
 	}
 	if err == nil {
 		c.endText()
@@ -140,7 +140,19 @@ func (c *call) writeSlice(container jsondoc.Value) {
 	c.Out.Buf = p.Buf
 }
 
-func printMatches(p *jsondoc.Printer, matches []jsondoc.Value, legacy bool) error {
+// printMatches appends the text of the matches. Their size is reserved, and a longer text needs room too.
+func (c *call) printMatches(p *jsondoc.Printer, matches []jsondoc.Value, legacy bool) error {
+	if legacy {
+		matches = matches[:min(len(matches), 1)]
+	}
+	size := 0
+	for _, v := range matches {
+		size += v.Size()
+	}
+	if err := c.reserve(size); err != nil {
+		return err
+	}
+	p.Limit = min(p.Limit, c.memory.Size()/engine.BufferCopies+c.BufferRoom())
 	switch {
 	case !legacy:
 		p.List(matches)
@@ -174,7 +186,7 @@ func (c *call) getSeveral(paths [][]byte) error {
 		if err == nil && ok && !seen[string(path)] {
 			seen[string(path)] = true
 			p.Member(path)
-			err = printMatches(p, matches, legacy)
+			err = c.printMatches(p, matches, legacy)
 		}
 		if err != nil {
 			return err
@@ -196,6 +208,9 @@ func (c *call) getExpanded(paths [][]byte, format replyFormat) error {
 		total += len(matches)
 		if total > jsonpath.MaxMatches {
 			return errTooComplex
+		}
+		if err := c.ReserveMatches(len(matches)); err != nil {
+			return err
 		}
 		all[i] = slices.Clone(matches)
 	}

@@ -91,7 +91,7 @@ func (c *call) edit(targets []jsondoc.Value, f jsondoc.Change) error {
 		return err
 	}
 	const copiedPerWork = 4 * bytesPerWork
-	spent := 0
+	spent, reserved := 0, len(c.input.Buf)
 	return c.editor.Apply(c.root, targets, func(document *jsondoc.Builder, i int, v jsondoc.Value) error {
 		if err := f(document, i, v); err != nil {
 			return err
@@ -104,6 +104,12 @@ func (c *call) edit(targets []jsondoc.Value, f jsondoc.Change) error {
 				return err
 			}
 			spent = extra / copiedPerWork
+		}
+		if size := document.Written() + len(c.results.Buf); size > reserved {
+			if err := c.reserve(size - reserved); err != nil {
+				return err
+			}
+			reserved = size
 		}
 		return c.charge(document.Written())
 	})

@@ -37,7 +37,7 @@ func Open(c *engine.Ctx, kind keyspace.Kind, missing reply.Error) (v keyspace.By
 
 // Create finishes a command that creates its key. The value has size bytes, and consists of header and zeros.
 func Create(c *engine.Ctx, kind keyspace.Kind, header []byte, size int, tooLarge reply.Error) {
-	if v, ok := bytevalue.Create(c, kind, uint64(size), tooLarge); ok {
+	if v, ok := bytevalue.Create(c, kind, uint64(size), tooLarge+reply.Undone); ok {
 		copy(v.Edit(0, len(header)), header)
 		bytevalue.Changed(c)
 		c.Out.OK()
@@ -81,4 +81,14 @@ func MayWrite(c *engine.Ctx, work int) bool {
 		work = min(work, MaxWork)
 	}
 	return MayWork(c, work)
+}
+
+// SizeError returns the reply for a sketch with too many counters. Redis fails with tooLarge if no machine could hold
+// them, and otherwise has no such limit.
+func SizeError(tooLarge reply.Error, counters float64) reply.Error {
+	const beyondAnyMachine = 1 << 40
+	if counters > beyondAnyMachine {
+		return tooLarge
+	}
+	return tooLarge + reply.Undone
 }

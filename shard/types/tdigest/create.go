@@ -95,5 +95,6 @@ func CompressionLimitError(allocationErr reply.Error, compression int) reply.Err
 	if compression > math.MaxInt32 {
 		return allocationErr
 	}
-	return reply.Error(fmt.Sprintf("%s: compression must be at most %d", allocationErr, centroid.MaxCompression))
+	return reply.Error(fmt.Sprintf("%s: compression must be at most %d", allocationErr, centroid.MaxCompression)) +
+		reply.Undone
 }

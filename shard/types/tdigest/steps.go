@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/centroid"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/bytevalue"
 	"github.com/troupedb/troupe/shard/types/sketch"
 )
@@ -21,7 +22,7 @@ var replaceStepSpec = command.Spec{
 func replaceStep(c *engine.Ctx) {
 	compression, _ := ParseCompression(c.Args[2]) // generated internally, so always valid
 	h := centroid.Empty(compression)
-	if bytevalue.Check(c, 0, uint64(h.Size()), ErrResultTooLarge) {
+	if bytevalue.Check(c, 0, uint64(h.Size()), ErrResultTooLarge+reply.Undone) {
 		v := c.KS.PutByteValue(&c.Key, c.Find(), Kind, h.Size(), 0)
 		h.Encode(v.Edit(0, centroid.HeaderBytes))
 		c.Out.OK()

@@ -45,7 +45,7 @@ const (
 	errTooLarge reply.Error = "ERR Insufficient memory to create topk data structure"
 )
 
-var errKLimit = reply.Error(fmt.Sprintf("%s: k must be at most %d", errTooLarge, heavykeeper.MaxK))
+var errKLimit = reply.Error(fmt.Sprintf("%s: k must be at most %d", errTooLarge, heavykeeper.MaxK)) + reply.Undone
 
 // defaults holds the parameters that RedisBloom uses if only k is given.
 var defaults = heavykeeper.Params{Width: 8, Depth: 7, Decay: 0.9}
@@ -75,7 +75,7 @@ func reserve(c *engine.Ctx) {
 	case p.K > heavykeeper.MaxK:
 		c.Out.Error(errKLimit)
 	case !ok:
-		c.Out.Error(errTooLarge)
+		c.Out.Error(sketch.SizeError(errTooLarge, float64(p.Width)*float64(p.Depth)))
 	default:
 		sketch.Create(c, Kind, p.Header(), size, errTooLarge)
 	}

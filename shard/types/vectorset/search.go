@@ -98,7 +98,7 @@ func (run *search) advance(c *engine.Ctx, s *Set) {
 // write adds up to n matches of a finished search to the reply, and reports whether the reply is complete.
 func (run *search) write(w *reply.Writer, s *Set, n int) (complete bool) {
 	if run.filter != nil && run.filter.Err() != nil {
-		w.Error(reply.FromError(run.filter.Err()))
+		w.Error(filterError(run.filter.Err()))
 		return true
 	}
 	matches := run.withinEpsilon(run.Results())

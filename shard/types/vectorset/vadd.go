@@ -58,11 +58,11 @@ const (
 	errQuantization reply.Error = "ERR asked quantization mismatch with existing vector set"
 	errMMismatch    reply.Error = "ERR asked M value mismatch with existing vector set"
 	errNoProjection reply.Error = "ERR cannot add projection to existing set without projection"
-	errFull         reply.Error = "ERR vector set is full"
+	errFull         reply.Error = "ERR vector set is full" + reply.Undone
 )
 
 var errProjectionSize = reply.Error(fmt.Sprintf("ERR the product of the dimensions before and after REDUCE exceeds %d",
-	vector.MaxProjectionEntries))
+	vector.MaxProjectionEntries)) + reply.Undone
 
 // addition holds the parsed arguments of VADD.
 type addition struct {

@@ -2,6 +2,7 @@ package vectorset
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"sort"
 
@@ -178,7 +179,7 @@ func (q *similarity) parseOption(args *arguments) reply.Error {
 	case args.option("FILTER"):
 		var err error
 		if q.filter, err = jsonfilter.Compile(args.next()); err != nil {
-			return reply.FromError(err)
+			return filterError(err)
 		}
 	default:
 		return errSimSyntax
@@ -227,3 +228,11 @@ func (q *similarity) writeMatch(w *reply.Writer, node *hnsw.Node, distance float
 
 // score returns the similarity for a distance, which is 1 for the same direction and 0 for the opposite one.
 func score(distance float32) float64 { return 1 - float64(distance)/vector.MaxDistance }
+
+// filterError returns the reply for an error of a FILTER expression.
+func filterError(err error) reply.Error {
+	if errors.Is(err, jsonfilter.ErrTooComplex) {
+		return reply.FromError(err) + reply.Undone
+	}
+	return reply.FromError(err)
+}
