@@ -36,8 +36,8 @@ type workingMemory struct {
 
 func (t *Tx) nodeMemory() *engine.Memory { return &t.env.Shards.Memory.Memory }
 
-// Reserve accounts for n bytes that the running program keeps until it returns. It calls AbortAtLimit if the node has no
-// room for them.
+// Reserve accounts for n bytes that the running program keeps until it returns. It calls AbortAtLimit if the node has
+// no room for them.
 func (t *Tx) Reserve(n int) {
 	r := &t.memory.program
 	if !r.Resize(t.nodeMemory(), r.Size()+n) && t.Call.Limits != engine.Unlimited {
