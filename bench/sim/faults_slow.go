@@ -51,6 +51,10 @@ var slowScenarios = []*Scenario{
 		faults: []fault{hangBeside((*cluster).crash)}, faultCount: 1, refusals: []string{"NOREPLICAS"}, clients: 4,
 	},
 	{
+		Name: "hung-disk-and-lost-quorum", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{hangAndLoseQuorum}, faultCount: 1, clients: 4,
+	},
+	{
 		Name: "hung-disks", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{hangAllDisks}, faultCount: 1,
 	},
@@ -243,6 +247,23 @@ func hangBeside(problem func(*cluster, *machine)) fault {
 		}
 		c.endQuarantine()
 	}
+}
+
+// hangAndLoseQuorum crashes a second of three nodes once the first has been failed over for its disk. The third must
+// notice that it has no quorum.
+func hangAndLoseQuorum(c *cluster) {
+	if !c.rebalance() {
+		return
+	}
+	nodes := c.shuffled()
+	defer c.hangDisks(nodes[0])()
+	time.Sleep(2 * maxHungDiskWait)
+	c.crash(nodes[1])
+	time.Sleep(maxHungDiskWait)
+	if status, err := c.status(nodes[2]); err == nil && status.Quorum {
+		c.journal.fail(fmt.Errorf("%s reports a quorum that cannot commit", nodes[2]))
+	}
+	c.restart(nodes[1])
 }
 
 // hangAllDisks hangs all disks, in some runs for longer than stall-timeout.

@@ -145,6 +145,9 @@ func (c *cluster) awaitRelief(m *machine) bool {
 				err = fmt.Errorf("it has a copy of shard %d", shard.Shard)
 			}
 		}
+		if len(status.Moves)+len(status.Planned) > 0 { // A move waits for the transactions of the slow node's clients.
+			err = errors.New("shards are moving")
+		}
 		if successors > 1 && c.scenario.placement == "dense" {
 			c.journal.fail(errors.New("the hub has several successors"))
 		}

@@ -62,13 +62,14 @@ func (n *Node) Err() error {
 func (n *Node) DiskHung() bool { return n.storage.Hung() }
 
 // releaseClientsIfBlocked disconnects the clients of a node that may take indefinitely to stop, so that they can try
-// another node. The node must have been replaced, because other nodes take a closed connection to mean that its
-// requests can no longer take effect.
+// another node, and takes it out of the quorum. The node must have been replaced, because other nodes take a closed
+// connection to mean that its requests can no longer take effect.
 func (n *Node) releaseClientsIfBlocked() {
 	replaced := n.driver != nil && (n.shutdown.Superseded() || n.shutdown.NeededDiskSpace() > 0)
 	if replaced && (n.storage.Hung() || n.Watchdog.Stall().TimedOut) {
 		n.driver.Sever()
 		n.listeners.Close()
+		n.cluster.Withdraw()
 	}
 }
 

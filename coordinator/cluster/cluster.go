@@ -251,6 +251,19 @@ func (c *Cluster) Run(s Subscriber, r Reporter) {
 	}
 }
 
+// Withdraw ends this node's heartbeats, its gossip and its part in Raft, without waiting for its disk. It is for a node
+// that has been replaced and may take indefinitely to reach Stop. Such a node would otherwise confirm the leases of a
+// quorum that cannot commit.
+func (c *Cluster) Withdraw() {
+	if r := c.raft.runner(); r != nil {
+		c.tasks.start(r.Stop)
+	}
+	c.tasks.cancel()
+	if err := c.net.gossip.Shutdown(); err != nil {
+		c.opts.Logger.Warn("cannot stop gossip", "error", err)
+	}
+}
+
 // Stop shuts down this node's cluster services. Unless the node has left first, the other members see it as crashed.
 func (c *Cluster) Stop() {
 	c.tasks.cancel()

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -88,13 +89,15 @@ func (l *leader) earlyFailover(id topology.IncarnationID, from transport.From) (
 // is gone, or that the port is blocked. A lack of file descriptors or a slow name server says nothing about that.
 func probe(ctx context.Context, dialer network.Network, m *topology.Member) error {
 	began := time.Now()
+	var ranHalfway atomic.Bool // A pause about as long as the timeout would otherwise go unnoticed.
+	defer time.AfterFunc(probeTimeout/2, func() { ranHalfway.Store(time.Since(began) < probeTimeout*3/4) }).Stop()
 	err := dialPeerPort(ctx, dialer, m)
 	var netErr net.Error
 	switch {
 	case err == nil, errors.As(err, new(*net.DNSError)):
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.EHOSTUNREACH):
 		return err
-	case errors.As(err, &netErr) && netErr.Timeout() && time.Since(began) < probeTimeout*5/4:
+	case errors.As(err, &netErr) && netErr.Timeout() && ranHalfway.Load() && time.Since(began) < probeTimeout*5/4:
 		return err // A later timeout means that this process was not running, and may have missed the response.
 	}
 	return nil
