@@ -234,7 +234,7 @@ func (j *joiner) request(ctx context.Context, bootstrap bool, passwordHash strin
 	if j.opts.Disk != nil {
 		j.opts.Disk.RestartInfo().AddTo(entry)
 	}
-	if r, err := j.proposer.proposeOnce(ctx, entry); err == nil {
+	if r, err := j.proposer.proposeOnce(ctx, entry, j.raft.commitTimeout()); err == nil {
 		return r, nil
 	}
 	lastErr := errNoMemberReachable

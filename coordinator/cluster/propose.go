@@ -55,9 +55,12 @@ func (p *proposer) propose(ctx context.Context, e *catalog.Entry) (catalog.Resul
 	if len(e.Encode()) > catalog.MaxEntry {
 		return catalog.Result{}, catalog.TooLarge
 	}
-	for {
-		changed := p.store.nextChange()
-		r, err := p.proposeOnce(ctx, e)
+	for timeout := p.raft.commitTimeout(); ; {
+		changed, began := p.store.nextChange(), time.Now()
+		r, err := p.proposeOnce(ctx, e, timeout)
+		// The quorum may include a disk that is slower than this node's, so an attempt that times out doubles the
+		// limit.
+		timeout = min(max(timeout, 2*time.Since(began)), maxCommitTimeout)
 		switch {
 		case err != nil:
 			if e.Identity != nil {
@@ -82,8 +85,8 @@ func (p *proposer) propose(ctx context.Context, e *catalog.Entry) (catalog.Resul
 	}
 }
 
-func (p *proposer) proposeOnce(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.raft.commitTimeout())
+func (p *proposer) proposeOnce(ctx context.Context, e *catalog.Entry, timeout time.Duration) (catalog.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if p.raft.status().IsLeader {
 		return p.proposeLocally(ctx, e)
