@@ -260,7 +260,9 @@ func hangAndLoseQuorum(c *cluster) {
 	time.Sleep(2 * maxHungDiskWait)
 	c.crash(nodes[1])
 	time.Sleep(maxHungDiskWait)
-	if status, err := c.status(nodes[2]); err == nil && status.Quorum {
+	if status, err := c.status(nodes[2]); err != nil {
+		c.journal.fail(fmt.Errorf("read the status of %s: %w", nodes[2], err))
+	} else if status.Quorum {
 		c.journal.fail(fmt.Errorf("%s reports a quorum that cannot commit", nodes[2]))
 	}
 	c.restart(nodes[1])

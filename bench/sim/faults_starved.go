@@ -106,14 +106,18 @@ func relieve(slowDown slowdown) fault {
 	}
 }
 
-// expectOtherMaster fails the run if a node tells Sentinel clients to use that node itself.
+// expectOtherMaster fails the run unless a node directs Sentinel clients to another node. It repeats the query after an
+// error, because a slow node may be restarting or briefly lack its lease.
 func (c *cluster) expectOtherMaster(m *machine) {
-	conn := c.connect(m)
-	defer conn.close()
-	v, err := conn.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "any")
-	if err == nil && string(v.Elems[0].Text) == m.host.IP().String() {
-		c.journal.fail(fmt.Errorf("%s names itself as the master", m))
-	}
+	c.retry("a reply to SENTINEL", func() error {
+		conn := c.connect(m)
+		defer conn.close()
+		v, err := conn.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "any")
+		if err == nil && string(v.Elems[0].Text) == m.host.IP().String() {
+			c.journal.fail(fmt.Errorf("%s names itself as the master", m))
+		}
+		return err
+	})
 }
 
 // anyBut returns a running node other than m.

@@ -109,7 +109,8 @@ func (s *State) rollsBackFirst(m *Member, e *troupev1.CatalogJoin) bool {
 	return len(s.rollbackLimits(m, e)) > 0 && s.candidatesBeforeJoin(m, e) == nil
 }
 
-// isDeadlocked reports whether m is part of a cycle of waits for copies, and depends on no node that could still join.
+// isDeadlocked reports whether m and other joining nodes wait for each other's shard copies in a cycle, which no
+// further join can break.
 func (w *WaitingJoins) isDeadlocked(s *State, m *Member) bool {
 	reached := map[string]bool{}
 	for pending := []*Member{m}; len(pending) > 0; pending = pending[1:] {

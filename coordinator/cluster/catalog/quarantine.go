@@ -20,8 +20,8 @@ type quarantine struct {
 	topology.Quarantine
 	version uint64 // the number of changes so far
 	at      int64  // of the last change, in Unix milliseconds
-	// repeats counts the quarantines that have directly preceded this one. It covers all members, so that it also slows
-	// down a problem that follows the shards from one node to the next.
+	// repeats counts the consecutive quarantines that began within quarantineMemory of their predecessor. It covers all
+	// members, so that it also slows down a problem that follows the shards from one node to the next.
 	repeats uint32
 }
 

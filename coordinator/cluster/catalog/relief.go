@@ -145,8 +145,9 @@ func (s *State) measuredNodes(v View) (nodes []slownode.Node) {
 			n := byNumber[number]
 			n.Slots += int64(slots)
 			for _, other := range holders {
-				if other != number && !slices.Contains(n.Partners, other) && s.ByNumber(other).DiskID != 0 {
-					n.Partners = append(n.Partners, other)
+				isNew := other != number && !slices.Contains(n.ReplicationPeers, other)
+				if isNew && s.ByNumber(other).DiskID != 0 {
+					n.ReplicationPeers = append(n.ReplicationPeers, other)
 				}
 			}
 		}

@@ -2,7 +2,7 @@ package catalog
 
 import "testing"
 
-// TestRepeatedRequest repeats a request after another one has changed the state to which it applies.
+// TestRepeatedRequest repeats a request after a later request has changed the state to which it applies.
 func TestRepeatedRequest(t *testing.T) {
 	script := []byte("return 1")
 	swap := func(from, to string) *Entry { return NewSettingsSwap([]string{"x", from}, []string{"x", to}) }

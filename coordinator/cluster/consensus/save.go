@@ -22,7 +22,7 @@ const (
 type saveQueue struct {
 	saving, next saveBatch
 	released     []*pb.Message
-	// ticks is the age of the batch that is being saved, and lastTicks is the duration of the last one with a sync.
+	// ticks is the age of the sync in progress, and lastTicks is the duration of the previous sync.
 	ticks, lastTicks int
 	idleTicks        int // since the last sync ended
 }

@@ -19,8 +19,8 @@ const (
 	hungCommitTime = 2 * time.Second
 	// hungSyncTime is the same for a sync in the background. It is longer, because no client waits for such a sync.
 	hungSyncTime = 10 * time.Second
-	// Another disk works if it passes a test in 1/probeDivisor of the time for which this one has hung, and within
-	// maxProbeTime. Even a slow disk is thus eventually preferred to one that does not respond.
+	// The timeout for testing a peer's disk is the duration of the local hang divided by probeDivisor, up to
+	// maxProbeTime. It grows with the hang, because even a slow disk is better than a disk that does not respond.
 	probeDivisor = 4
 	maxProbeTime = 5 * time.Second
 	// hungDiskCheckInterval is how often a node checks whether its disk hangs.

@@ -48,8 +48,8 @@ type Node struct {
 	Observed []int64
 	// Slots is the number of slots that the node serves or replicates.
 	Slots int64
-	// Partners lists the members with a disk that hold any of the same shards, and so write the same changes.
-	Partners []topology.MemberNumber
+	// ReplicationPeers lists the other members that store any of the node's shards on disk.
+	ReplicationPeers []topology.MemberNumber
 }
 
 // Finding describes a slow node.
@@ -107,14 +107,14 @@ func (n *Node) checkResponses(nodes []Node) (f Finding, slow bool) {
 	return f, f.Millis >= outlierRatio*f.UsualMillis
 }
 
-// checkDisk compares n only with its partners, because a disk that has nothing to write seems fast.
+// checkDisk compares n only with its replication peers, because a disk that has nothing to write seems fast.
 func (n *Node) checkDisk(nodes []Node) (f Finding, slow bool) {
 	if n.DiskMillis < minDiskMillis {
 		return f, false
 	}
 	var delays []int64
 	for i := range nodes {
-		if slices.Contains(n.Partners, nodes[i].Number) {
+		if slices.Contains(n.ReplicationPeers, nodes[i].Number) {
 			delays = append(delays, nodes[i].DiskMillis)
 		}
 	}

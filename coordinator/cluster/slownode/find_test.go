@@ -38,10 +38,10 @@ func TestFind(t *testing.T) {
 		"all disks with data are slow": {func(a, b, _ *Node) { a.DiskMillis, b.DiskMillis = 300, 200 }, nil},
 	} {
 		var nodes []Node
-		for i, partners := range [][]topology.MemberNumber{{2}, {1}, nil} {
+		for i, peers := range [][]topology.MemberNumber{{2}, {1}, nil} {
 			nodes = append(nodes, Node{
 				Number: topology.MemberNumber(i + 1), Vitals: Vitals{Millicores: 2000}, Observed: []int64{1, 1},
-				Partners: partners,
+				ReplicationPeers: peers,
 			})
 		}
 		test.change(&nodes[0], &nodes[1], &nodes[2])

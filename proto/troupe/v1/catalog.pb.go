@@ -2628,7 +2628,7 @@ type CatalogQuarantine struct {
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// The time of the change, in Unix milliseconds.
 	At int64 `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
-	// The number of quarantines that have directly preceded this one.
+	// The number of consecutive quarantines that began soon after their predecessor had ended.
 	Repeats       uint32 `protobuf:"varint,5,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -51,7 +51,10 @@ func (s *Store) onSyncError(err error) error {
 	}
 	// The mark lets Open notice a loss in the same boot. It need not be durable, because the condition file reveals the
 	// loss after a reboot.
-	_ = s.writeDamageMark(s.setDamaged(err))
+	if markErr := s.writeDamageMark(s.setDamaged(err)); markErr != nil {
+		s.opts.Logger.Warn("cannot record the failed sync on disk; a restart may not notice lost writes",
+			"error", markErr)
+	}
 	return errors.Join(ErrDamaged, err)
 }
 

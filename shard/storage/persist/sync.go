@@ -115,7 +115,7 @@ func closeAll(files []vfs.File) {
 // Sync makes everything written so far durable, and commits the log up to that point. It returns ErrDamaged from a
 // failed sync until the store has been rebuilt.
 func (s *Store) Sync() error {
-	sy, wanted := &s.syncer, s.Offset() // Another sync may cover that offset while this one waits for its turn.
+	sy, wanted := &s.syncer, s.Offset() // A concurrent sync may reach that offset before syncMu is free.
 	sy.syncMu.Lock()
 	defer sy.syncMu.Unlock()
 	s.mu.Lock()

@@ -32,7 +32,7 @@ const (
 	editWork     = 8
 	// bytesPerRead is how many bytes of a document or an argument count as one read; see engine.Ctx.ExceedsBudget.
 	bytesPerRead = 32
-	// pathByteCost is the number of those bytes that parsing one byte of a path is worth.
+	// pathByteCost is the cost of parsing one byte of a path, relative to reading one byte of a document.
 	pathByteCost = 8
 )
 

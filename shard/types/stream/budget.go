@@ -33,7 +33,7 @@ func (t *trim) exceedsBudget(c *engine.Ctx, s *Stream) bool {
 	return c.ExceedsChangeBudget(atMost(max(s.entries.n-int(t.maxLen), 0), t.limit))
 }
 
-// exceedsBudget is engine.Ctx.ExceedsBudget for the read. isNew tells whether it asks for new entries.
+// exceedsBudget is engine.Ctx.ExceedsBudget for the read. isNew is set if the read asks for new entries.
 func (r *groupRead) exceedsBudget(c *engine.Ctx, isNew bool) bool {
 	n := 0
 	if isNew {

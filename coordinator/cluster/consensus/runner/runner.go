@@ -332,7 +332,7 @@ func (r *Runner) handle(e event) {
 	}
 }
 
-// processReady sends and applies everything that is ready, and begins to save it.
+// processReady applies committed entries, sends messages, and starts writing new log updates in the background.
 func (r *Runner) processReady() error {
 	for r.node.HasReady() {
 		rd, err := r.node.Ready()
