@@ -184,7 +184,7 @@ func (inst *instance) Reply(out *reply.Writer, deferred []func()) {
 		return
 	}
 	if b := inst.blocked; b == nil {
-		inst.call.Out.Buf = bulk.Append(inst.call.Out.Buf, out.Buf)
+		inst.call.Out.Buf = bulk.Adopt(inst.call.Out.Buf, out.Buf)
 		inst.call.Out.Errs += out.Errs
 		if out.Proto != 0 { // A HELLO in a transaction may have changed the protocol.
 			inst.call.Out.Proto = out.Proto

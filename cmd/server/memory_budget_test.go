@@ -2,11 +2,13 @@ package server_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -155,4 +157,93 @@ func TestGlobPredicatesAreLimited(t *testing.T) {
 	c := startFullCluster(t, "call('ARSET', '{a}', 0, s:rep(20))")[0]
 	c.Expect("ARGREP {a} - +"+strings.Repeat(" GLOB *b*", 250),
 		"-ERR too many GLOB predicates for this much data"+reply.Undone)
+}
+
+// A reply for which a node has no room is refused, even if it is a single value or the data that a write would remove.
+func TestFullNodeRefusesHugeReplies(t *testing.T) {
+	slowtest.Skip(t)
+	clients := startFullCluster(t, `
+		call('SETRANGE', '{a}string', 4e7, 'x') call('XGROUP', 'CREATE', '{a}stream', 'g', 0, 'MKSTREAM')
+		for i = 1, 4 do
+			local v = i .. s:rep(10)
+			call('RPUSH', '{a}list', v) call('SADD', '{a}set', v) call('ZADD', '{a}zset', i, v)
+			call('HSET', '{a}hash', i, v) call('XADD', '{a}stream', i, 'f', v)
+			call('XCLAIM', '{a}stream', 'g', 'c', 0, i, 'FORCE', 'JUSTID')
+		end`)
+	for _, c := range clients {
+		for _, line := range []string{
+			"GET {a}string", "MGET {a}string b c", "GETDEL {a}string", "GETEX {a}string PXAT 1",
+			"LPOP {a}list 4", "LMPOP 1 {a}list LEFT COUNT 4", "SPOP {a}set 4", "ZPOPMAX {a}zset 4",
+			"HGETDEL {a}hash FIELDS 4 1 2 3 4", "XCLAIM {a}stream g d 0 1 2 3 4",
+		} {
+			c.SendArgs(strings.Fields(line)...)
+			if got := c.Read(); !strings.HasSuffix(got, reply.Undone) {
+				t.Errorf("%s: got %.100s", line, got)
+			}
+		}
+		c.Expect("DBSIZE", ":6")
+	}
+	c := clients[0]
+	c.SendArgs("EXISTS", strings.Repeat("k", engine.MinMessageBytes))
+	if got := c.Read(); got != "-"+string(reply.ErrCallMemory) {
+		t.Errorf("a huge request: got %.100s", got)
+	}
+	expectLongReply(t, c, 1e7, "LPOP", "{a}list", "1")
+	expectLongReply(t, c, 1e7, "XAUTOCLAIM", "{a}stream", "g", "d", "0", "0")
+	for _, c := range clients {
+		c.Expect("CONFIG SET proto-max-reply-len 50mb", "+OK")
+	}
+	expectLongReply(t, c, 4e7, "GETDEL", "{a}string")
+}
+
+func expectLongReply(t *testing.T, c *servertest.Client, minBytes int, args ...string) {
+	t.Helper()
+	c.SendArgs(args...)
+	if got := c.Read(); len(got) < minBytes {
+		t.Errorf("%.40s: got %.100s", args, got)
+	}
+}
+
+// The node that coordinates a call limits the replies of all participants together, however much room those have.
+func TestCoordinatorLimitsRepliesOfAllNodes(t *testing.T) {
+	slowtest.Skip(t)
+	nodes, _ := startStaticCluster(t, 3, 4, false)
+	c, a, b := servertest.Dial(t, nodes[0]), " "+keyOfShard(1, 4), " "+keyOfShard(2, 4)
+	c.Expect("SET"+a+" "+strings.Repeat("a", 1e6), "+OK")
+	c.Expect("SET"+b+" "+strings.Repeat("b", 1e6), "+OK")
+	c.Expect("CONFIG SET maxmemory 1mb", "+OK")
+	c.Expect("MGET"+strings.Repeat(a+b, 20), "-"+string(reply.ErrTooLarge))
+	c.Expect("MGET"+strings.Repeat(a, 60)+b, "-"+string(reply.ErrTooLarge)) // This response is not even received.
+	c.Expect("SETRANGE"+a+"s 60000000 x", ":60000001")
+	c.Expect("GET"+a+"s",
+		"-OOM the command was executed, but this node has no memory for its reply (proto-max-reply-len)")
+	expectLongReply(t, c, 3e7, strings.Fields("MGET"+strings.Repeat(a+b, 15))...)
+}
+
+// A buffer that every shard or replica kept after its last command would multiply one request by the number of shards.
+func TestShardsDoNotKeepLargeArguments(t *testing.T) {
+	slowtest.Skip(t)
+	const shards, size = 12, 2 << 20
+	_, clients := startCluster(t, 2)
+	c, long := clients[0], strings.Repeat("x", size)
+	liveBytes := func() int {
+		var memory runtime.MemStats
+		bulk.Trim()
+		runtime.GC()
+		runtime.ReadMemStats(&memory)
+		return int(memory.HeapAlloc)
+	}
+	before := liveBytes()
+	for i := range shards {
+		k := keyOfShard(i, shards)
+		for _, args := range [][]any{
+			{"MSET", k + long, 1, "a", 1, "b", 1}, {"DEL", k + long}, {"HSET", k + long, long, 1, "a", 1},
+			{"HDEL", k + long, long}, {"DEL", k + long},
+		} {
+			if err := c.Do(t.Context(), args...).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	eventually(t, "the shards to free the arguments", func() bool { return liveBytes()-before < shards*size*3/4 })
 }

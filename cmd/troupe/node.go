@@ -142,7 +142,9 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		cfg.Logger.Warn("cannot read the container's memory limit; maxmemory has no default, so set --maxmemory",
 			"error", err)
 	}
-	defer gcpolicy.LimitToContainer(cfg.ContainerMemory, info.ResidentBytes)()
+	if available, err := memory.Available(); err == nil {
+		defer gcpolicy.LimitTo(available, info.ResidentBytes)()
+	}
 	// An event loop holds on to its P (Go scheduler slot) while it waits for I/O, so add one P per loop. The rest of
 	// the program, including the garbage collector, then still has the usual number of Ps.
 	cfg.Loops, cfg.DedicatedProcs = server.DefaultLoops(), true

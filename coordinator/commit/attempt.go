@@ -19,6 +19,9 @@ type Env interface {
 	Fenced() bool
 	// IsSlow reports whether a shard of this node has recently run an expensive call.
 	IsSlow(shard int) bool
+	// ReplyRoom returns the size in bytes that the replies of all nodes to one round may have. It is at least
+	// engine.MinMessageBytes.
+	ReplyRoom() int
 }
 
 // Config describes an attempt.
@@ -123,7 +126,7 @@ func (a *Attempt) Commit() {
 // confirms that its shards still hold their locks.
 func (a *Attempt) startRound(next state) {
 	a.moveTo(next)
-	a.replies, a.ends, a.errs = a.replies[:0], a.ends[:0], 0
+	a.replies, a.replyBytes, a.ends, a.errs = a.replies[:0], 0, a.ends[:0], 0
 	for i := range a.nodes {
 		if n := &a.nodes[i]; n.state == nodeEnlisted || next == preparing {
 			n.state = nodeRoundDue
@@ -308,6 +311,12 @@ func (a *Attempt) handleRoundResponse(n *node, resp *engine.SagaResponse) {
 	switch n.state = nodeIdle; resp.Kind {
 	case engine.ResponseRan:
 		n.completedRound, a.writes = n.round, a.writes || resp.Wrote
+		a.replyBytes += len(resp.Out)
+		if a.replyBytes > engine.MinMessageBytes && a.replyBytes > a.cfg.Env.ReplyRoom() {
+			a.limitReply = nil
+			a.Abort(TooLarge)
+			return
+		}
 		a.saveReplies(n, resp)
 		a.timing.Merge(resp.Timing)
 		a.endRoundIfComplete()

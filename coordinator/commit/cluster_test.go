@@ -53,6 +53,7 @@ func (c *testCluster) Topology() *topology.Topology { return c.topo }
 func (c *testCluster) Elapsed() int64               { return c.millis }
 func (c *testCluster) UnixMilli() int64             { return c.millis }
 func (c *testCluster) Fenced() bool                 { return c.fenced }
+func (c *testCluster) ReplyRoom() int               { return engine.MinMessageBytes }
 func (c *testCluster) IsSlow(int) bool              { return false }
 
 // changeTopology replaces the topology with a copy in a new epoch, and returns that copy.

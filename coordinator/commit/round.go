@@ -23,11 +23,12 @@ type buffers struct {
 	participants []participant // in order of first use
 	// indexOf holds each shard's index in participants. It is never cleared, so an element is valid only if the
 	// participant at that index is the same shard.
-	indexOf []int32
-	request engine.SagaRequest
-	message txn.Message
-	replies []byte // the replies of the latest round
-	ends    []int  // their end offsets, which are relative to the first reply of the same node
+	indexOf    []int32
+	request    engine.SagaRequest
+	message    txn.Message
+	replies    []byte // the replies of the latest round, except for huge ones
+	ends       []int  // their end offsets, which are relative to the first reply of the same node
+	replyBytes int    // the size of all of them
 }
 
 func (b *buffers) reset(shards int) {
@@ -37,8 +38,8 @@ func (b *buffers) reset(shards int) {
 	}
 }
 
-// Memory returns the capacity of the reply buffer in bytes.
-func (a *Attempt) Memory() int { return cap(a.replies) }
+// Memory returns the number of bytes that the attempt may be keeping for replies.
+func (a *Attempt) Memory() int { return max(cap(a.replies), a.replyBytes) }
 
 // participant returns the participant for a shard, or nil if the shard has not been enlisted.
 func (b *buffers) participant(shard int) *participant {
@@ -146,11 +147,26 @@ func (a *Attempt) indexReplies() {
 	}
 }
 
-// saveReplies copies the replies out of a node's response.
+// saveReplies keeps the replies in a node's response.
 func (a *Attempt) saveReplies(n *node, resp *engine.SagaResponse) {
 	from, first := len(a.replies), len(a.ends)
-	a.replies, a.ends, a.errs = bulk.Append(a.replies, resp.Out), append(a.ends, resp.Ends...), a.errs+resp.Errs
-	n.out, n.ends = slices.Clip(a.replies[from:]), slices.Clip(a.ends[first:])
+	a.ends, a.errs = append(a.ends, resp.Ends...), a.errs+resp.Errs
+	n.out, n.ends = resp.Out, slices.Clip(a.ends[first:])
+	if !bulk.IsHuge(resp.Out) {
+		a.replies = bulk.Append(a.replies, resp.Out)
+		n.out = slices.Clip(a.replies[from:])
+	}
+}
+
+// ReleaseReplies lets the memory of the latest round's replies be freed if they are huge. Reply must not be called
+// afterwards.
+func (a *Attempt) ReleaseReplies() {
+	if a.replyBytes > bulk.MaxPooled {
+		a.replies = nil
+		for i := range a.nodes {
+			a.nodes[i].out = nil
+		}
+	}
 }
 
 // Reply returns the reply to the step at the given index in a shard's Work, once the round is complete. The result is
@@ -165,7 +181,7 @@ func (a *Attempt) Reply(shard, index int) []byte {
 }
 
 // ReplyTotals returns the size in bytes of the latest round's replies, and how many of them are errors.
-func (a *Attempt) ReplyTotals() (bytes int, errs uint64) { return len(a.replies), a.errs }
+func (a *Attempt) ReplyTotals() (bytes int, errs uint64) { return a.replyBytes, a.errs }
 
 // TakeTiming returns the merged Timing of the responses that have arrived since its previous call.
 func (a *Attempt) TakeTiming() (timing engine.Timing) {

@@ -42,7 +42,7 @@ func (r *Round) begin(req *engine.SagaRequest) {
 	r.number, r.request, r.timeSlice = req.Round, req, req.TimeSlice
 	r.lateReplyBytes.Store(0)
 	r.limitError = ""
-	if r.isShared {
+	if r.isShared || bulk.IsHuge(r.response.Out) { // See engine.SagaResponse.Clone.
 		r.isShared, r.response = false, engine.SagaResponse{}
 	}
 	r.offsets, r.budget, r.result, r.waiting = r.offsets[:0], reply.Budget{}, engine.Ran, 0
@@ -147,7 +147,7 @@ func (r *Round) mergeReplies(delayed []*engine.Task) {
 	for _, t := range delayed {
 		size, count = size+len(t.Out), count+len(t.Ends)
 	}
-	out, ends := make([]byte, 0, size), slices.Grow([]int(nil), count)
+	out, ends := bulk.Reserve(nil, size), slices.Grow([]int(nil), count)
 	add := func(from int, replies []byte, replyEnds []int) {
 		for _, end := range replyEnds {
 			ends = append(ends, len(out)+end-from)

@@ -243,6 +243,7 @@ func largeBitop(t *saga.Tx, op *bitOperation, sources *sourceStrings) {
 	for i := range sources.large {
 		sources.large[i].tryPin(t)
 	}
+	t.Reserve(sources.longest)
 	result := newLargeString(sources.longest)
 	defer result.release()
 	for from, to := 0, 0; from < result.size; from = to {
@@ -250,6 +251,9 @@ func largeBitop(t *saga.Tx, op *bitOperation, sources *sourceStrings) {
 		to = sources.chunkEnd(t, from)
 		op.compute(result.bytes[from:to], sources.chunks(t, from, to))
 		t.DropReplies(mark)
+	}
+	if t.Mode().Local(t.Args[2]) {
+		t.Reserve(-result.size) // The key shares this memory, and its shard accounts for it.
 	}
 	result.store(t, t.DB, t.Args[2], generic.SetEvent, nil)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -66,12 +67,14 @@ func dumpKey(t *saga.Tx) {
 // than one chunk, the program restarts off the event loop.
 func dumpPayload(t *saga.Tx, buf, key []byte) (payload []byte, ttl int64, exists bool) {
 	payload, from := buf[:0], t.Mark()
+	var reserved peakText
 	for cursor := int64(0); ; {
 		v, _ := reply.Parse(t.DoOne(t.Find("~dump"), nil, key, num.AppendInt(t.Buffer(maxIntBytes), cursor)))
 		if v.Bulk == nil {
 			return nil, 0, false
 		}
-		payload = append(payload, v.Bulk[generic.DumpHeader:]...)
+		reserved.reserve(t, len(payload)+len(v.Bulk))
+		payload = bulk.Append(payload, v.Bulk[generic.DumpHeader:])
 		if cursor = int64(binary.LittleEndian.Uint64(v.Bulk)); cursor == 0 {
 			return rdb.AppendFooter(payload), int64(binary.LittleEndian.Uint64(v.Bulk[8:])), true
 		}

@@ -103,7 +103,7 @@ func jsonMget(t *saga.Tx) {
 		return
 	}
 	out := reply.Writer{Proto: t.Out.Proto}
-	out.Limit(t.ReplyLimit())
+	t.LimitReply(&out)
 	t.DoIn(&out, steps)
 	for _, key := range keys {
 		t.Out.Raw(steps[stepOf[string(key)]].Reply)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/set"
@@ -101,7 +102,7 @@ func writeUnion(t *saga.Tx, w *reply.Writer, sets []setInput) {
 	if total <= maxSortedUnion && writeSortedUnion(w, sets, total) {
 		return
 	}
-	found := set.NewBuilder(slices.Grow(w.Buf, len(sets[largest].members)), total)
+	found := set.NewBuilder(bulk.Reserve(w.Buf, len(sets[largest].members)), total)
 	t.Reserve(bucketBytes * bucketCount(total-largestSize))
 	index := newMemberIndex(t, total-largestSize)
 	for i := range sets {

@@ -89,7 +89,7 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 	if s.alpha {
 		s.found.Buf = nil // the weights from earlier rounds are still needed for comparisons
 	}
-	s.found.Limit(s.t.ReplyLimit())
+	s.t.LimitReply(&s.found)
 	runMultiKeyReads(s.t, &s.found, reads...)
 	s.values.reserve(s.t, len(s.found.Buf))
 	for i, l := range plan {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/commit"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/txn"
@@ -456,6 +457,9 @@ func (c *Coordinator) reply() {
 	if !c.Replied() {
 		c.client = clientReplied
 		c.port.Reply(&c.run.out, c.run.tx.deferred)
+		if bulk.IsHuge(c.run.out.Buf) { // The port may have adopted the reply.
+			c.run.out.Buf = nil
+		}
 	}
 }
 

@@ -88,7 +88,7 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Out: &r.out, Call: &r.call,
 		env: e, slots: slots, exec: r, buffers: r.tx.buffers, random: *rng.New(call.Seed),
 	}
-	r.out.Limit(r.tx.ReplyLimit())
+	r.tx.LimitReply(&r.out)
 	r.resume, r.cancel = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
 			switch p := recover().(type) {
@@ -131,7 +131,7 @@ func (r *run) resetForPlan(e *Env, call *Call, slots *topology.Slots, plan *Plan
 			scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0],
 		},
 	}
-	r.out.Limit(r.tx.ReplyLimit())
+	r.tx.LimitReply(&r.out)
 }
 
 // next resumes the run. It returns false once the run has finished.

@@ -125,6 +125,7 @@ func (t *Tx) runScript(request script.Request) {
 		}
 	}
 	req.Seed, req.Caller, req.MemoryLimit = t.random.Uint64(), caller, t.scriptMemoryLimit()
+	req.RetainedLimit = t.retainedLimit()
 	if node := t.nodeMemory(); node.Limited() && t.Call.Limits != engine.Unlimited {
 		req.Account = caller
 		defer t.memory.script.Resize(node, 0)
@@ -157,6 +158,14 @@ func (t *Tx) runScript(request script.Request) {
 	if !coordinated || r.countsScript() {
 		t.countCalls(caller.calls)
 	}
+}
+
+// retainedLimit returns script.Request.RetainedLimit. It is small, because variables take their memory for good.
+func (t *Tx) retainedLimit() int {
+	if limit := t.nodeMemory().Limit(); limit > 0 {
+		return int(engine.CallAllowance(limit) / 4)
+	}
+	return 0
 }
 
 // scriptMemoryLimit returns how many bytes a script may use. Garbage can take as much again, so a script gets half of
@@ -339,7 +348,7 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	}()
 	c.t.Out, c.t.Nested, c.t.scripted, c.t.replyUnused = w, true, true, !wanted
 	from := len(w.Buf)
-	w.Limit(c.t.ReplyLimit())
+	c.t.LimitReply(w)
 	c.t.Run(info, args)
 	checkLimit(w)
 	c.recordCall(ScriptCall{Cmd: info, DB: c.t.DB, Args: c.monitorArgs(args)}, w.Buf[from:])

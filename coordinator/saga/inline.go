@@ -33,6 +33,8 @@ type Runner struct {
 	// stampsReads is set if the call may write or call TIME. See engine.Request.StampsRead.
 	stampsReads bool
 	hasWaiters  bool // The running call has queued a blocked client.
+	// hasLargeReplies is set if a step of the running call refers to a buffer of more than maxScratchBytes.
+	hasLargeReplies bool
 
 	committed  bool        // The last call finished and will not be rolled back.
 	limitError reply.Error // the reply of the last call that was rolled back, if that was because of a limit
@@ -227,13 +229,11 @@ func (r *Runner) run(call *Call) (ok bool) {
 	t.Nested, t.deferred, t.deferredBytes, t.flushes, t.nextCommand = false, t.deferred[:0], 0, nil, Queued{}
 	t.onCommit, t.timeSlice = nil, timeslice.Slice{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
-	if cap(t.scratch.Buf) > maxScratchBytes {
-		t.scratch.Buf = nil
-	}
 	clear(t.stepArgs)
 	t.stepArgs = slices.Grow(t.stepArgs[:0], maxReusedStepArgs)
 	defer func() {
 		t.releaseMemory()
+		r.releaseLargeReplies()
 		if ok {
 			return
 		}
@@ -252,7 +252,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 			panic(p)
 		}
 	}()
-	call.Out.Limit(t.ReplyLimit())
+	t.LimitReply(call.Out)
 	r.env.registry.programs[call.Cmd.ID](t)
 	checkLimit(call.Out)
 	call.Out.EndLimit()
@@ -273,6 +273,13 @@ func (r *Runner) run(call *Call) (ok bool) {
 	}
 	clear(t.deferred)
 	return true
+}
+
+// releaseLargeReplies drops all buffers of a call that has had large replies, because its steps still refer to them.
+func (r *Runner) releaseLargeReplies() {
+	if r.hasLargeReplies || cap(r.tx.scratch.Buf) > maxScratchBytes {
+		r.hasLargeReplies, r.tx.buffers, r.request = false, buffers{}, engine.Request{}
+	}
 }
 
 // lockAttempts is how many times a call tries to lock its shards' mailboxes before it falls back to a coordinator. The
@@ -323,7 +330,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 	checkLimit(t.Out)
 	setsLimit := !w.Limited()
 	if setsLimit {
-		w.Limit(t.ReplyLimit())
+		t.LimitReply(w)
 	}
 	for i := range steps {
 		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Shards.ShouldPrefetch.Load() &&
@@ -336,6 +343,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 			panic(escalate{})
 		}
 		s.to = len(w.Buf)
+		r.hasLargeReplies = r.hasLargeReplies || s.to > maxScratchBytes
 		if w.Exceeded() && t.fetchesInput(steps, w) {
 			panic(escalate{}) // The coordinator exempts such a round from the limit.
 		}

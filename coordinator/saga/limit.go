@@ -74,6 +74,14 @@ func (c *scriptCaller) SetLiveBytes(n int) error {
 // ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
 func (t *Tx) ReplyLimit() int { return t.env.Shards.Config().ReplyLimit(t.Call.Limits) }
 
+// LimitReply limits the further output of w to ReplyLimit, and to the room that the node has for a reply.
+func (t *Tx) LimitReply(w *reply.Writer) {
+	w.Limit(t.ReplyLimit())
+	if t.nodeMemory().Limited() {
+		w.Cap(t.env.Shards.ReplyRoom())
+	}
+}
+
 // CheckReplyLimit aborts the saga with the error of its limit class if n bytes exceed the reply limit. Programs call it
 // before any allocation that a small request could make arbitrarily large.
 func (t *Tx) CheckReplyLimit(n int) {

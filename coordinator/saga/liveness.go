@@ -32,6 +32,8 @@ type commitEnv struct{ env *Env }
 func (e commitEnv) Topology() *topology.Topology { return e.env.Topology.Load() }
 func (e commitEnv) Fenced() bool                 { return e.env.Liveness.Fenced != nil && e.env.Liveness.Fenced() }
 
+func (e commitEnv) ReplyRoom() int { return e.env.Shards.ReplyRoom() }
+
 func (e commitEnv) IsSlow(shard int) bool { return e.env.Shards.Get(shard).IsSlow() }
 
 func (e commitEnv) Elapsed() int64 {

@@ -77,7 +77,7 @@ func (r *run) runInWorkspace(program Program) {
 		initial.script = t.script
 		*t = initial
 		*t.time = h.time
-		r.out.Limit(t.ReplyLimit())
+		t.LimitReply(&r.out)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
@@ -184,7 +185,7 @@ func (c *Coordinator) deliverReplies() (complete bool) {
 	}
 	w := r.dest
 	size, errs := c.attempt.ReplyTotals()
-	w.Buf = slices.Grow(w.Buf, size)
+	w.Buf = bulk.Reserve(w.Buf, size)
 	for i, loc := range r.locations {
 		s := &r.steps[i]
 		s.from = len(w.Buf)
@@ -192,6 +193,7 @@ func (c *Coordinator) deliverReplies() (complete bool) {
 		s.to = len(w.Buf)
 	}
 	w.Errs += errs
+	c.attempt.ReleaseReplies()
 	return !w.Exceeded()
 }
 

@@ -18,10 +18,11 @@ type host struct {
 	globals, loadGlobals *lua.Table
 	loading              *registry
 
-	instances map[*Library]*instance
-	version   uint64 // the Functions.Version at the last call
-	retained  int    // the bytes that the instances held when they were last measured
-	allocated int    // the bytes that they may have gained since then
+	instances     map[*Library]*instance
+	version       uint64 // the Functions.Version at the last call
+	retained      int    // the bytes that the instances held when they were last measured
+	allocated     int    // the bytes that they may have gained since then
+	retainedLimit int    // Request.RetainedLimit of the latest call
 }
 
 // instance is the result of running a library's code.
@@ -84,6 +85,7 @@ func (h *host) load(c *compiled) *registry {
 // call calls f, whose library has the code c. It leaves the result or the error on the stack.
 func (h *host) call(f *Function, c *compiled) (ok bool) {
 	m, s := h.m, h.m.state
+	h.retainedLimit = m.req.RetainedLimit
 	if set := m.engine.Functions(); set.Version != h.version {
 		h.version = set.Version
 		maps.DeleteFunc(h.instances, func(l *Library, _ *instance) bool { return set.Library(l.Name) != l })
@@ -124,7 +126,8 @@ func (h *host) limitRetained() {
 	}
 	size := h.m.state.Measure(roots...)
 	h.allocated = 0
-	if size <= maxRetainedPerInterpreter && h.m.engine.retainedMemory.Resize(h.retained, size) {
+	fits := h.retainedLimit == 0 || h.m.engine.retainedMemory.Used()+size-h.retained <= h.retainedLimit
+	if fits && size <= maxRetainedPerInterpreter && h.m.engine.retainedMemory.Resize(h.retained, size) {
 		h.retained = size
 	} else {
 		h.dropInstances()

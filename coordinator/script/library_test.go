@@ -58,6 +58,10 @@ func TestLibraryVariables(t *testing.T) {
 	if !strings.Contains(call("e"), "1e") {
 		t.Error("the library retains more than maxRetainedPerInterpreter")
 	}
+	fcall(e, l, Request{Args: [][]byte{[]byte("f"), make([]byte, 2*minMeasureInterval)}, RetainedLimit: 1 << 20})
+	if !strings.Contains(call("g"), "1g") {
+		t.Error("the library retains more than RetainedLimit")
+	}
 }
 
 // An argument that a function retains, in any way, must not alias the client's input buffer.

@@ -66,6 +66,8 @@ type Request struct {
 	// MemoryLimit, if not 0, replaces Options.MemoryLimit. If the script then runs out of memory, Run returns an Abort
 	// whose reason is a reply.Error, so that the caller can undo the script's writes.
 	MemoryLimit int
+	// RetainedLimit, if not 0, is the number of bytes that the variables of the node's libraries may keep afterwards.
+	RetainedLimit int
 	// Account, if not nil, is charged with the memory of the script. Its errors must be of the type Abort.
 	Account lua.Account
 	// OnEventLoop forbids compiling a text longer than maxInlineCompile. Run returns an Abort instead, with OutOfSteps

@@ -32,6 +32,9 @@ func (tb *Table) configure(s setting, apply func(*shard.Handle)) {
 // Config returns the latest configuration of the shards.
 func (tb *Table) Config() *engine.Config { return tb.config.Load() }
 
+// ReplyRoom is engine.Memory.ReplyRoom with the current settings.
+func (tb *Table) ReplyRoom() int { return tb.Memory.ReplyRoom(tb.Config()) }
+
 // SetConfig replaces the configuration of all shards.
 func (tb *Table) SetConfig(cfg *engine.Config) {
 	tb.config.Store(cfg)

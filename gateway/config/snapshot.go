@@ -104,8 +104,7 @@ func (s *Store) clientMemoryLimit() int64 {
 }
 
 // maxReply returns the maximum reply size in bytes. If proto-max-reply-len is not set, the limit is an eighth of
-// maxmemory, clamped to fixed bounds. It is only an eighth because a growing reply briefly occupies up to three times
-// its size.
+// maxmemory, clamped to fixed bounds. A node that is nearly full lowers it; see engine.Memory.ReplyRoom.
 func (s *Store) maxReply() int {
 	const minBytes, maxBytes = 1 << 20, 1 << 40 // with a lower limit even COMMAND DOCS and CONFIG would fail
 	if n := s.number("proto-max-reply-len"); n > 0 {
@@ -126,6 +125,7 @@ func (s *Store) engine() *engine.Config {
 	return &engine.Config{
 		MaxBulkLen:         s.number("proto-max-bulk-len"),
 		MaxReply:           s.maxReply(),
+		MaxReplyIsSet:      s.number("proto-max-reply-len") > 0,
 		HashMaxEntries:     int(s.number("hash-max-listpack-entries")),
 		HashMaxValue:       int(s.number("hash-max-listpack-value")),
 		ListMaxSize:        int(s.number("list-max-listpack-size")),

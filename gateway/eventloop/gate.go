@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
@@ -67,7 +68,7 @@ func (o *connOutput) applyGate() (committed uint64) {
 		return committed
 	}
 	out := o.held.Release(committed)
-	o.W.Buf = append(o.W.Buf, out...)
+	o.W.Buf = bulk.Append(o.W.Buf, out)
 	o.gate.held.Add(-int64(len(out)))
 	if o.held.Empty() {
 		o.recycleHeld()

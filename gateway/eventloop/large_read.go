@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/data"
-	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 const (
@@ -47,7 +46,7 @@ func (r *LargeRead) TryFinish(c *Conn) bool {
 		return true
 	}
 	larger := data.NewExtent(min(r.size, largeReadGrowth*r.target.Filled))
-	bulk.Copy(larger.Bytes(), r.target.Buf)
+	r.extent.MoveTo(larger.Bytes(), r.target.Buf)
 	r.extent.Release()
 	r.extent = larger
 	r.target.Buf = r.buffer()

@@ -232,7 +232,7 @@ func (d *DelegatedCall) respond(k frameKind) {
 func (d *DelegatedCall) recycle() {
 	d.content, d.Args, d.Queue, d.Watches = nil, nil, nil, nil
 	if cap(d.out.Buf)+cap(d.scriptCalls) > maxReusedCallBytes {
-		d.conn.calls.spare = nil
+		d.conn.calls.spare, d.out.Buf = nil, nil
 	}
 }
 
@@ -260,6 +260,7 @@ func (c *inboundConn) Emit() {
 	for _, d := range finished {
 		c.conn.AwaitCommit()
 		d.write()
+		d.out.Buf = nil // The event loop's saga.Runner may still refer to the call.
 	}
 	c.conn.Flush()
 }

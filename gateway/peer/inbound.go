@@ -90,7 +90,8 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 			c.conn.Close()
 		}
 	}()
-	if c.large.Active() && !c.okOrClose(c.large.deliver(c.conn, c.handleFrame)) {
+	consumed, err := c.large.resume(c.conn, in, c.handleFrame)
+	if !c.okOrClose(err) {
 		return 0
 	}
 	for !c.large.Active() && !c.conn.Closing() && !c.conn.Paused() && len(c.conn.W.Buf) < eventloop.SoftOutputLimit {
@@ -106,7 +107,7 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 			return consumed
 		}
 		if n == 0 {
-			return consumed + c.large.start(c.conn, in[consumed:], limit)
+			return consumed + c.large.start(c.conn, c.net, in[consumed:], limit)
 		}
 		consumed += n
 	}
@@ -480,7 +481,7 @@ func (c *inboundConn) Closed() {
 	c.closed.Store(true)
 	c.unlockShard()
 	c.abandonCalls()
-	c.large.Release()
+	c.large.close()
 	c.helloTimer.Stop()
 	c.acks.discard()
 	if c.piggyback.used {

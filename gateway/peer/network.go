@@ -107,6 +107,7 @@ type Network struct {
 	served   atomic.Uint64
 
 	retainedCalls atomic.Int64
+	responseBytes atomic.Int64 // see hugeResponse
 
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -144,7 +144,7 @@ const maxRetainedOutput = 4 << 20
 // writeFrame appends a complete frame to the output. It must be called on the connection's loop.
 func (c *outboundConn) writeFrame(k frameKind, id uint64, content []byte) {
 	out, start := beginFrame(c.out, k, id)
-	c.out = append(out, content...)
+	c.out = bulk.Append(out, content)
 	if k == kindOffer || k == kindInterrupt || k == kindQuery && c.net.isUngated(content) {
 		c.endUngatedFrame(start)
 		return
@@ -206,7 +206,7 @@ func (c *outboundConn) writePosted() {
 			continue
 		}
 		out, start := c.beginRequest(f.kind, f.handler, f.ticket, f.generation)
-		c.out = finishOrSplit(append(out, f.content...), start)
+		c.out = finishOrSplit(bulk.Append(out, f.content), start)
 		c.markDirty()
 	}
 }
@@ -220,7 +220,8 @@ func (c *outboundConn) Data(in []byte) (consumed int) {
 			c.conn.Close()
 		}
 	}()
-	if c.large.Active() && !c.okOrClose(c.large.deliver(c.conn, c.handleFrame)) {
+	consumed, err := c.large.resume(c.conn, in, c.handleFrame)
+	if !c.okOrClose(err) {
 		return 0
 	}
 	for !c.large.Active() && !c.conn.Closing() && !c.closeIfDrained() {
@@ -232,7 +233,7 @@ func (c *outboundConn) Data(in []byte) (consumed int) {
 			return consumed
 		}
 		if n == 0 {
-			return consumed + c.large.start(c.conn, in[consumed:], MaxFrame)
+			return consumed + c.large.start(c.conn, c.net, in[consumed:], MaxFrame)
 		}
 		consumed += n
 	}
@@ -323,6 +324,9 @@ func (n *Network) handleSagaResponse(content []byte, loop *Loop) error {
 	resp := &loop.response
 	err := wire.ParseSagaResponseInto(resp, content, n.Shards.Len())
 	if err == nil {
+		if bulk.IsHuge(resp.Out) { // The saga keeps such replies instead of copying them.
+			resp.Out = bulk.Append(nil, resp.Out)
+		}
 		n.sagas.HandleResponseOn(loop, resp)
 	}
 	resp.Out, resp.Key = nil, nil
@@ -332,7 +336,7 @@ func (n *Network) handleSagaResponse(content []byte, loop *Loop) error {
 // Closed implements eventloop.Session.
 func (c *outboundConn) Closed() {
 	c.closed = true
-	c.large.Release()
+	c.large.close()
 	c.mu.Lock()
 	c.postsClosed = true
 	c.mu.Unlock()

@@ -112,7 +112,7 @@ func (c *outboundConn) releaseGated() {
 		log.FlushUnlessRemoteReader() // the loop flushes the log at the end of the iteration
 	}
 	committed := log.Committed()
-	c.out = append(c.out, c.gated.Release(committed)...)
+	c.out = bulk.Append(c.out, c.gated.Release(committed))
 	if !c.gated.Empty() && !c.watchingLog {
 		c.watchingLog = true
 		log.NotifyOnCommit(committed, func() {

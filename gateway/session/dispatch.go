@@ -141,6 +141,25 @@ func (s *Session) hasRoomFor(call *saga.Call) bool {
 	return steps == 1 || n <= uncheckedCallBytes || s.Server.Shards.Memory.HasRoomForCall(n)
 }
 
+const (
+	// requestCopies counts the copies of a huge request: the request, the value, and three on the way to a replica.
+	requestCopies = 5
+	// uncheckedRequestBytes is the size up to which hasRoomForRequest is always true.
+	uncheckedRequestBytes = engine.MinMessageBytes / 2
+)
+
+// hasRoomForRequest reports whether the node has enough memory for a request of size bytes. Other types count twice as
+// much as strings, because they cannot adopt an argument, and encode it again for the log.
+func (s *Session) hasRoomForRequest(info *command.Info, size int) bool {
+	if s.Link.Is(redisync.RoleUpstream) {
+		return true // The upstream server has already executed the command.
+	}
+	if info.Flags&command.Write != 0 && info.Group != command.GroupString {
+		size *= 2
+	}
+	return size <= engine.MinMessageBytes || s.Server.Shards.Memory.HasRoomForCall(requestCopies*int64(size))
+}
+
 func textBytes(args [][]byte) (n int64) {
 	for _, arg := range args {
 		n += int64(len(arg))

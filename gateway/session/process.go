@@ -198,6 +198,9 @@ func (s *Session) handleCommand(args [][]byte, size int) {
 	out := s.Replies.StartCommand()
 	start, errs := len(out.Buf), out.Errs
 	info, err := s.resolve(args)
+	if size > uncheckedRequestBytes && err == "" && !s.hasRoomForRequest(info, size) {
+		err = reply.ErrCallMemory
+	}
 	if s.input.settings.Slow.LargeRequests.ExceededBy(size) && err == "" {
 		s.logLargeRequest(info, args, size)
 	}

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 const (
@@ -33,6 +35,7 @@ type Extent struct {
 
 // NewExtent returns an uninitialized extent of at least n bytes. The caller holds the only reference.
 func NewExtent(n int) *Extent {
+	bulk.MakeRoom(n)
 	e := &Extent{buf: extents.get(max(n, MinExtentSize))}
 	e.offers = e.inlineOffers[:0]
 	e.refs.Store(1)
@@ -108,6 +111,18 @@ func ClearValue(b []byte) {
 		}
 	}
 	clear(b)
+}
+
+// MoveTo copies part, a subslice of the extent, to dst. If the caller holds the only reference, part's memory is
+// released as the copy proceeds, so that a huge value never exists twice. The caller must not read part afterwards.
+func (e *Extent) MoveTo(dst, part []byte) {
+	const step = 8 << 20
+	for e.refs.Load() == 1 && min(len(dst), len(part)) > step {
+		bulk.Copy(dst, part[:step])
+		ClearValue(part[:step])
+		dst, part = dst[step:], part[step:]
+	}
+	bulk.Copy(dst, part)
 }
 
 // extents is the process-wide pool that provides the memory of all extents.
@@ -193,6 +208,14 @@ func (p *extentPool) discardToCold(s *extentClass, buf []byte) {
 // reclaim discards half of the warm buffers that have gone unused since the previous call. Releasing them gradually
 // preserves buffers that are needed only occasionally.
 func (p *extentPool) reclaim() {
+	p.discardWarm(func(s *extentClass) int { return (s.minWarm + 1) / 2 })
+}
+
+// ReleaseIdleExtents returns the memory of all unused extents to the operating system.
+func ReleaseIdleExtents() { extents.discardWarm(func(s *extentClass) int { return len(s.warm) }) }
+
+// discardWarm discards the given number of the oldest warm buffers of each class.
+func (p *extentPool) discardWarm(count func(*extentClass) int) {
 	for i := range p.sizes {
 		s := &p.sizes[i]
 		p.mu.Lock()
@@ -200,7 +223,7 @@ func (p *extentPool) reclaim() {
 			p.mu.Unlock()
 			continue
 		}
-		n := (s.minWarm + 1) / 2
+		n := count(s)
 		spare := append([][]byte(nil), s.warm[:n]...)
 		s.warm = append(s.warm[:0], s.warm[n:]...)
 		s.minWarm = len(s.warm)

@@ -127,10 +127,12 @@ func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 func (a *Arena) reallocValue(l *largeRecord, vlen, capacity int) {
 	old := *l
 	a.allocValue(l, vlen, capacity)
-	bulk.Copy(l.val, old.val)
-	if old.extent != nil {
-		a.resources.dropExtent(old.extent)
+	if old.extent == nil {
+		bulk.Copy(l.val, old.val)
+		return
 	}
+	old.extent.MoveTo(l.val, old.val)
+	a.resources.dropExtent(old.extent)
 }
 
 // Shared reports whether the record's value is in an extent with other references. A shared value must not be written

@@ -332,12 +332,12 @@ func (e *Engine) runTask(b *branch, t *Task) {
 
 // runSteps runs a task's steps. If the task has to yield, the result is Waiting, and t.Steps holds the remaining ones.
 func (e *Engine) runSteps(b *branch, t *Task) TaskResult {
-	w, limit := &e.branches.writer, e.roundReplyLimit(t.Limits)
+	w := &e.branches.writer
 	*w = reply.Writer{Proto: t.Proto, Buf: t.Out, Errs: t.Errs, Budget: t.Budget}
 	if t.DiscardReplies {
 		w.Buf = e.branches.discarded[:0]
 	} else if !w.Limited() {
-		w.Limit(limit)
+		e.limitReply(w, t.Limits)
 	}
 	result := Ran
 	for i := 0; i < len(t.Steps) && result == Ran; i++ {
@@ -346,7 +346,7 @@ func (e *Engine) runSteps(b *branch, t *Task) TaskResult {
 		}
 		if t.DiscardReplies { // discarded replies do not count toward a combined limit
 			w.Buf = w.Buf[:0]
-			w.Limit(limit)
+			e.limitReply(w, t.Limits)
 		}
 		if result = e.tryStep(b, &t.Steps[i], w, t); result == Waiting {
 			t.Steps = t.Steps[i:]
@@ -389,7 +389,7 @@ func (e *Engine) tryStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) TaskR
 		}
 		w.Buf = w.Buf[:from]
 		return Waiting
-	case e.abandoned, w.Exceeded(), t.async && !t.admitLateReply(len(out), e.roundReplyLimit(t.Limits)):
+	case e.abandoned, w.Exceeded(), t.async && !e.admitLateReply(t, len(out)):
 		return TooLarge
 	case reply.LimitError(out) != "":
 		t.LimitError = reply.LimitError(out)

@@ -13,6 +13,8 @@ import (
 const (
 	// minCallAllowance is the least result of CallAllowance.
 	minCallAllowance = 64 << 20
+	// fixedOverhead is the part of a node's headroom that the program and the replication backlog take at any size.
+	fixedOverhead = 64 << 20
 	// smallBranchBytes is the growth up to which a branch is never refused, and the step in which it is reported.
 	smallBranchBytes = 128 << 10
 	// lockBytes and eventBytes estimate the memory of a lock, and of a keyspace event without its names.
@@ -25,10 +27,16 @@ const (
 	ordinaryBytes = 8 << 20
 	// BufferCopies is the memory that a growing buffer needs for each of its bytes, because growing copies it.
 	BufferCopies = 2
+	// replyCopies is the number of copies of a reply that can exist on one node at the same time.
+	replyCopies = 3
+	// MinMessageBytes is the size that a reply, or a request that stores a string, may have however full the node is.
+	MinMessageBytes = 32 << 20
 )
 
 // CallAllowance returns the number of bytes by which the running calls of a node may exceed maxMemory.
-func CallAllowance(maxMemory int64) int64 { return max(maxMemory/overshootDivisor, minCallAllowance) }
+func CallAllowance(maxMemory int64) int64 {
+	return max(maxMemory/overshootDivisor-fixedOverhead, minCallAllowance)
+}
 
 // callRoom returns how many more bytes the running calls may take, which can be negative. They may use whatever is free
 // of maxmemory, and their allowance even if the data has already exceeded it.
@@ -45,6 +53,16 @@ func (m *Memory) HasRoomForCall(n int64) bool { return n <= m.callRoom() }
 
 // bufferRoom returns the number of bytes by which a call may extend a buffer.
 func (m *Memory) bufferRoom() int { return int(max(m.callRoom()/BufferCopies, ordinaryBytes)) }
+
+// ReplyRoom returns the size in bytes of the largest reply for which the node has memory. Unlike Config.ReplyLimit, it
+// also applies to a single value.
+func (m *Memory) ReplyRoom(cfg *Config) int {
+	room := int(max(m.callRoom()/replyCopies, MinMessageBytes))
+	if cfg != nil && cfg.MaxReplyIsSet {
+		return max(room, cfg.MaxReply)
+	}
+	return room
+}
 
 // ShareWithReply lowers the limit of w to the room that is left, once the running calls have used half of their
 // allowance. A call could otherwise take all of the allowance and a reply of the maximum size as well.
@@ -88,12 +106,38 @@ func (c *Ctx) BufferRoom() int {
 	return c.engine.memory.node.bufferRoom()
 }
 
-// roundReplyLimit returns the limit on the replies of a round in bytes, or 0 for no limit.
-func (e *Engine) roundReplyLimit(class LimitClass) int {
+// replyRoom is Memory.ReplyRoom for the engine's node.
+func (e *Engine) replyRoom() int {
+	if !e.memory.limited {
+		return math.MaxInt
+	}
+	return e.memory.node.ReplyRoom(e.cfg)
+}
+
+// replyLimit returns the limit on the replies of a command or a round in bytes, or 0 for no limit.
+func (e *Engine) replyLimit(class LimitClass) int {
 	if class == LargeInput && e.memory.limited {
-		return max(e.memory.node.bufferRoom(), e.cfg.ReplyLimit(Normal))
+		return e.replyRoom()
 	}
 	return e.cfg.ReplyLimit(class)
+}
+
+// limitReply limits the further output of w.
+func (e *Engine) limitReply(w *reply.Writer, class LimitClass) {
+	w.Limit(e.replyLimit(class))
+	if e.memory.limited {
+		w.Cap(e.replyRoom())
+	}
+}
+
+// admitLateReply counts a reply of n bytes in t.LateReplyBytes, and reports whether the round can still be within its
+// limit, which it may exceed by one value.
+func (e *Engine) admitLateReply(t *Task, n int) bool {
+	limit := e.replyLimit(t.Limits)
+	if t.LateReplyBytes == nil || t.DiscardReplies || limit == 0 {
+		return true
+	}
+	return t.LateReplyBytes.Add(int64(min(n, limit))) <= int64(min(2*limit, e.replyRoom()))
 }
 
 // branchMemory accounts for the memory of a branch, in bytes.

@@ -178,7 +178,9 @@ func (e *Engine) prepare(b *branch, t *Task, changes []byte) (tableOps []byte) {
 		roles.locks = entry.Locks
 	}
 	b.txn, b.prepared = t.Txn, true
-	return roles.participant.Prepare(&entry)
+	tableOps = roles.participant.Prepare(&entry)
+	clear(entry.Locks) // The names can be huge.
+	return tableOps
 }
 
 // abortPrepared rolls back a prepared branch at its coordinator's request. It returns false if the outcome is no longer

@@ -6,6 +6,7 @@ import "github.com/troupedb/troupe/shard/keyspace"
 type Config struct {
 	MaxBulkLen       int64 // proto-max-bulk-len, bytes
 	MaxReply         int   // proto-max-reply-len, bytes; 0 means DefaultMaxReply
+	MaxReplyIsSet    bool  // MaxReply is the operator's choice, which applies even if the node is full
 	HashMaxEntries   int   // hash-max-listpack-entries
 	HashMaxValue     int   // hash-max-listpack-value, bytes
 	ListMaxSize      int   // list-max-listpack-size: entries, or -1..-5 for 4..64 KiB

@@ -508,8 +508,14 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	hasMore = e.transfers.collectRetired() || hasMore
 	e.transfers.arrival.expire(now)
 	e.tickSampling(now)
+	e.forgetLastCommand()
 	e.publishStats()
 	return hasMore || e.KS.HasGarbage()
+}
+
+// forgetLastCommand drops the references to the arguments and the reply of the last command, which can be huge.
+func (e *Engine) forgetLastCommand() {
+	e.ctx.Args, e.ctx.Out, e.ctx.Key, e.branches.request = nil, nil, keyspace.Key{}, Request{}
 }
 
 // Vacant reports whether the shard is closed and holds nothing that Tick would have to expire, free or account for.

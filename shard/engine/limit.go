@@ -1,7 +1,10 @@
 package engine
 
 import (
+	"math"
+
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -61,14 +64,14 @@ func (c LimitClass) LimitError() reply.Error {
 // runRead runs a read that is not part of a saga. If the reply is too large, it is replaced with an error.
 //
 // Writes outside sagas are not limited in this way. They have no journal, so they cannot be undone, and dropping the
-// reply would lose any data that the write removed. Such a reply is no larger than the removed data or a single value.
+// reply would lose any data that the write removed. They call Ctx.ReplyFits or Ctx.MayReturn beforehand.
 func (e *Engine) runRead(r *Request) {
 	out := r.Out
 	start, errs := len(out.Buf), out.Errs
 	if r.Limits == Probation {
 		r.MaxElements = InlineElements
 	}
-	out.Limit(e.cfg.ReplyLimit(r.Limits))
+	e.limitReply(out, r.Limits)
 	hits, misses := e.KS.Lookups()
 	e.run(r)
 	if r.Readers > 1 {
@@ -90,13 +93,14 @@ func (e *Engine) runStandalone(r *Request) {
 }
 
 // ReplyFits reports whether the reply that write produces is within the size limit, and replies with an error if it is
-// not. A write command whose reply can repeat a value must call ReplyFits before changing anything.
+// not. A write command whose reply can repeat a value, or returns parts of a key for which ExceedsReplyRoom is true,
+// must call ReplyFits before changing anything.
 func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 	start := len(c.Out.Buf)
 	if c.Out.Limited() {
 		return true // the command is part of a saga, which is undone if the reply is too large
 	}
-	c.Out.Limit(c.Cfg.ReplyLimit(Normal))
+	c.engine.limitReply(c.Out, Normal)
 	write(c.Out)
 	exceeded := c.Out.EndLimit()
 	c.Out.Buf = c.Out.Buf[:start]
@@ -104,6 +108,30 @@ func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 		c.Out.Error(reply.ErrTooLarge)
 	}
 	return !exceeded
+}
+
+// ReplyRoom returns the size in bytes up to which a write may return stored data. The writes of an upstream server are
+// never refused.
+func (c *Ctx) ReplyRoom() int {
+	if c.Cfg.HasUpstream() {
+		return math.MaxInt
+	}
+	return c.engine.replyRoom()
+}
+
+// ExceedsReplyRoom reports whether the node lacks the memory to return the whole value in record r, which may be 0.
+func (c *Ctx) ExceedsReplyRoom(r data.Ref) bool {
+	return c.engine.memory.limited && r != 0 && c.KS.MemBytes(r) > int64(c.ReplyRoom())
+}
+
+// MayReturn reports whether the node has the memory for a reply of n bytes, and replies with an error if it
+// does not.
+func (c *Ctx) MayReturn(n int) bool {
+	if n <= MinMessageBytes || n <= c.ReplyRoom() {
+		return true
+	}
+	c.Out.Error(reply.ErrTooLarge)
+	return false
 }
 
 // Undoable runs the part of a write that may reach a limit after its first change. If change returns false, its changes

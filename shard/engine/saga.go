@@ -195,10 +195,11 @@ type SagaResponse struct {
 	Key   []byte
 }
 
-// Clone returns a copy that shares no memory with r.
+// Clone returns a copy that stays valid when the memory of r is reused. An Out for which bulk.IsHuge is true is never
+// reused or modified, so it is shared.
 func (r *SagaResponse) Clone() *SagaResponse {
 	clone := *r
-	clone.Out, clone.Ends, clone.Key = bulk.Append(nil, r.Out), slices.Clone(r.Ends), slices.Clone(r.Key)
+	clone.Out, clone.Ends, clone.Key = bulk.Adopt(nil, r.Out), slices.Clone(r.Ends), slices.Clone(r.Key)
 	return &clone
 }
 

@@ -130,12 +130,6 @@ func (t *Task) retain() *Task {
 	return t.CloneForSend()
 }
 
-// admitLateReply counts a reply of n bytes in LateReplyBytes, and reports whether the round can still be within its
-// limit, which it may exceed by one value of any size.
-func (t *Task) admitLateReply(n, limit int) bool {
-	return t.LateReplyBytes == nil || t.DiscardReplies || t.LateReplyBytes.Add(int64(min(n, limit))) <= 2*int64(limit)
-}
-
 func (t *Task) finish(r TaskResult) {
 	t.Result = r
 	if t.async && t.Done != nil {

@@ -83,6 +83,7 @@ func (imp *Import) Apply(ops []byte) error {
 			return errShardFull
 		}
 	}
+	imp.in.rest = nil // Even an empty slice would keep the memory of ops alive.
 	imp.ks.collectDeleted(importCollect)
 	if imp.sinceCollect += len(ops); imp.sinceCollect >= collectDroppedBytes {
 		imp.sinceCollect = 0
@@ -305,6 +306,7 @@ func (imp *Import) put() bool {
 		imp.ks.Arena.SetClock(r, p.clock)
 		imp.keys++
 	}
+	clear(imp.puts) // They refer to the caller's memory.
 	return true
 }
 

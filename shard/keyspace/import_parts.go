@@ -112,6 +112,7 @@ func (imp *Import) closeCurrent() {
 		imp.noteBytes(imp.ks.lookup(&v.key))
 	}
 	v.list, v.table, v.bytes, v.valid = nil, nil, false, false
+	v.key.dropLongName()
 }
 
 func (imp *Import) stringPart(op byte) bool {

@@ -217,10 +217,15 @@ func (k *Key) clone() (c Key) {
 // maxReusedNameBytes is the largest name buffer that is kept for reuse.
 const maxReusedNameBytes = 1 << 10
 
-// copyFrom makes k a copy of src, reusing k's name buffer.
-func (k *Key) copyFrom(src *Key) {
+// dropLongName frees the name buffer of an unused key if it is too large to keep.
+func (k *Key) dropLongName() {
 	if cap(k.Name) > maxReusedNameBytes {
 		k.Name = nil
 	}
+}
+
+// copyFrom makes k a copy of src, reusing k's name buffer.
+func (k *Key) copyFrom(src *Key) {
+	k.dropLongName()
 	k.Name, k.Hash, k.Slot, k.DB = append(k.Name[:0], src.Name...), src.Hash, src.Slot, src.DB
 }

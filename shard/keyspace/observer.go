@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 // Every change to the data is reported exactly once, before it is made. The keyspace reports changes to keys itself,
@@ -87,8 +88,8 @@ func (ks *Keyspace) keyOfObject(obj Object) *Key {
 
 // copyElement returns a copy of element that is valid until the next change is reported.
 func (ks *Keyspace) copyElement(element []byte) []byte {
-	if cap(ks.scratchElement) > maxReusedNameBytes {
-		ks.scratchElement = nil
+	if len(element) > maxReusedNameBytes {
+		return bulk.Append(nil, element)
 	}
 	ks.scratchElement = append(ks.scratchElement[:0], element...)
 	return ks.scratchElement

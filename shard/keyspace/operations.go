@@ -228,3 +228,13 @@ func (r *opReader) byteString() []byte {
 	}
 	return r.bytes(int(n - 1))
 }
+
+// ScanBatch calls f for the next elements of o from position pos, as data.Table.Scan does. It visits about n elements,
+// but fewer if they are long, so that the caller can check the size of its output at least every megabyte or so.
+func (ks *Keyspace) ScanBatch(o TableObject, pos uint64, n int, f func(data.Ref)) (next uint64, done bool) {
+	const batchBytes = 1 << 20
+	if most := 1 + batchBytes*o.Len()/int(o.MemBytes()); most < n && o.MemBytes() > batchBytes {
+		return o.Table().ScanPage(ks.Arena, ks.Hasher(), pos, most, f)
+	}
+	return o.Table().Scan(ks.Arena, ks.Hasher(), pos, n, f)
+}

@@ -161,6 +161,7 @@ func (r *Recorder) writePending() {
 		if *t = (keyChanges{}); i < maxUnindexedKeys { // keep the buffers of the first entries for reuse
 			elements.clear()
 			t.key.Name, t.elements, t.ranges = name, elements, ranges.emptied()
+			t.key.dropLongName()
 			if cap(edits) <= maxReusedEditBytes {
 				t.edits = edits[:0]
 			}

@@ -34,6 +34,8 @@ func (ks *Keyspace) releaseIdleObjectIndex() {
 
 // Trim frees memory that the keyspace keeps only for reuse. It should be called periodically.
 func (ks *Keyspace) Trim() {
+	ks.scratchKey.dropLongName()
+	ks.cachedObject, ks.cachedKey = nil, Key{}
 	ks.releaseIdleObjectIndex()
 	ks.Arena.Trim()
 }

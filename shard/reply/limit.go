@@ -1,6 +1,9 @@
 package reply
 
-import "bytes"
+import (
+	"bytes"
+	"math"
+)
 
 // A short request can ask for a reply that is far larger than the whole data set, for example by naming one value many
 // times. The Writer bounds such replies, so commands need no checks of their own. Between Limit and EndLimit, it drops
@@ -42,8 +45,8 @@ const (
 // Budget is the state of a Writer's size limit. The zero value is unlimited. A Budget can be copied to another Writer
 // that appends to the same buffer.
 type Budget struct {
-	end      int  // maximum length of Buf; 0 means no limit; see also overflowed
-	extended bool // one value has already been admitted beyond the limit
+	end     int // maximum length of Buf; 0 means no limit; see also overflowed
+	ceiling int // the length to which one more value may extend end; 0 once a value has done so
 }
 
 // overflowed is the value of Budget.end after something was dropped.
@@ -52,16 +55,27 @@ const overflowed = -1
 // scalarSize is an upper bound on the encoded size of an integer, a null, a double or a header.
 const scalarSize = 48
 
+// BulkOverhead estimates the bytes that the encoding adds to the contents of a bulk string.
+const BulkOverhead = 12
+
 // Limit bounds further output to n bytes plus one value of any size. The extra value ensures that every stored value
 // can be read regardless of the limit. If n is 0, there is no limit.
 func (w *Writer) Limit(n int) {
 	w.Budget = Budget{}
 	if n > 0 {
-		w.end = len(w.Buf) + n
+		w.Budget = Budget{end: len(w.Buf) + n, ceiling: math.MaxInt}
 	}
 }
 
-// Tighten lowers the limit, if there is one, so that at most n more bytes fit.
+// Cap lowers the limit, if there is one, so that at most n more bytes fit, including the extra value.
+func (w *Writer) Cap(n int) {
+	w.Tighten(n)
+	if w.ceiling-len(w.Buf) > n {
+		w.ceiling = len(w.Buf) + n
+	}
+}
+
+// Tighten lowers the limit, if there is one, so that at most n more bytes fit, apart from the extra value.
 func (w *Writer) Tighten(n int) {
 	if w.end-len(w.Buf) > n {
 		w.end = len(w.Buf) + n
@@ -95,13 +109,13 @@ func (w *Writer) admit(n int) bool {
 	return w.end == 0 || len(w.Buf)+n+scalarSize <= w.end || w.extend(n)
 }
 
-// extend admits the first value that exceeds the limit. For a second such value, it marks the reply as too large and
-// returns false.
+// extend admits the first value that exceeds the limit. For a second such value, or one that exceeds the ceiling, it
+// marks the reply as too large and returns false.
 func (w *Writer) extend(n int) bool {
-	if w.extended || w.Exceeded() {
+	if len(w.Buf)+n+scalarSize > w.ceiling || w.Exceeded() {
 		w.end = overflowed
 		return false
 	}
-	w.end, w.extended = w.end+n+scalarSize, true
+	w.end, w.ceiling = min(w.end+n+scalarSize, w.ceiling), 0
 	return true
 }

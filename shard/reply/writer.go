@@ -78,6 +78,9 @@ func (w *Writer) BulkString(s string) {
 		return
 	}
 	w.bulkHeader(len(s))
+	if len(w.Buf)+len(s) > cap(w.Buf) {
+		w.Buf = bulk.Reserve(w.Buf, len(s))
+	}
 	w.Buf = append(w.Buf, s...)
 	w.Buf = append(w.Buf, '\r', '\n')
 }

@@ -66,6 +66,25 @@ func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) erro
 	return in.end()
 }
 
+// MaxSagaResponseHeader is the number of bytes that suffice for RefuseSagaResponse.
+const MaxSagaResponseHeader = 1 + 4*binary.MaxVarintLen64
+
+// RefuseSagaResponse returns the encoded engine.ResponseTooLarge that replaces an engine.ResponseRan whose encoding
+// begins with prefix. It returns nil for any other input.
+func RefuseSagaResponse(prefix []byte) []byte {
+	in := reader{b: prefix}
+	kind := engine.ResponseKind(in.byte())
+	resp := &engine.SagaResponse{
+		Kind: engine.ResponseTooLarge, Saga: engine.SagaID(in.uint()), Attempt: in.uint(), From: in.incarnation(),
+		Round: uint32(in.upTo(math.MaxUint32)),
+	}
+	in.b = nil
+	if kind != engine.ResponseRan || in.end() != nil {
+		return nil
+	}
+	return AppendSagaResponse(nil, resp)
+}
+
 func (r *reader) ranResponse(resp *engine.SagaResponse) {
 	resp.Round, resp.Wrote, resp.Errs = uint32(r.upTo(1<<32-1)), r.byte() != 0, r.uint()
 	resp.Timing, resp.Out = r.timing(), r.bytes()

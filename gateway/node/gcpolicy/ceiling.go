@@ -6,38 +6,52 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 const (
-	// ceilingPercent is the part of a container's memory within which the collector tries to keep the process. The rest
+	// ceilingPercent is the part of the available memory within which the collector tries to keep the process. The rest
 	// covers the kernel's memory for sockets and files, and growth between two samples.
 	ceilingPercent = 88
 	// minGarbagePercent is the garbage, as a percentage of the live heap, that is allowed even above the ceiling. The
 	// collector would otherwise run without pause, and free nothing.
 	minGarbagePercent = 3
+	// reclaimPercent is the part of the limit above which unused memory is released at once.
+	reclaimPercent = 92
+	// relaxedInterval replaces sampleInterval while the process uses less than a quarter of its limit.
+	relaxedInterval = time.Second
 )
 
-// LimitToContainer makes the collector run more often as the process approaches a container's limit, which is in bytes.
-// The usual allowance for garbage would otherwise get a full node killed, above all while it loads its data. resident
-// returns the memory of the process in bytes. The function does nothing if the limit is 0 or GOMEMLIMIT is set.
-func LimitToContainer(limit int64, resident func() int64) (stop func()) {
+// LimitTo makes the collector run more often as the process approaches the memory of its container or machine, which is
+// limit bytes. The usual allowance for garbage would otherwise get a full node killed, above all while it loads its
+// data. resident returns the memory of the process in bytes. The function does nothing if the limit is 0 or GOMEMLIMIT
+// is set.
+func LimitTo(limit int64, resident func() int64) (stop func()) {
 	if _, ok := os.LookupEnv("GOMEMLIMIT"); ok || limit == 0 {
 		return func() {}
 	}
+	bulk.SetReclaimer(func(n int) { makeRoom(int64(n), limit, resident) })
 	stopped, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
 		defer debug.SetMemoryLimit(math.MaxInt64)
-		ticker := time.NewTicker(sampleInterval)
-		defer ticker.Stop()
 		for current := int64(0); ; {
+			memory, interval := readMemory(resident()), sampleInterval
+			if memory.resident < limit/4 {
+				interval = relaxedInterval
+			}
+			if memory.resident > limit/100*reclaimPercent {
+				releaseCaches()
+			}
 			// Each change stops the world, so small ones are skipped.
-			if next := readMemory(resident()).goLimit(limit); max(next-current, current-next) > limit/100 {
+			if next := memory.goLimit(limit); max(next-current, current-next) > limit/100 {
 				current = next
 				debug.SetMemoryLimit(next)
 			}
 			select {
-			case <-ticker.C:
+			case <-time.After(interval):
 			case <-stopped:
 				return
 			}
@@ -47,6 +61,22 @@ func LimitToContainer(limit int64, resident func() int64) (stop func()) {
 		close(stopped)
 		<-done
 	}
+}
+
+// makeRoom releases all unused memory if n more bytes would bring the process close to its limit. That delays the
+// caller by a collection, so it is not done for less than a hundredth of the limit, which the concurrent collector
+// keeps up with.
+func makeRoom(n, limit int64, resident func() int64) {
+	if n > limit/100 && resident()+n > limit/100*reclaimPercent {
+		releaseCaches()
+		debug.FreeOSMemory()
+	}
+}
+
+// releaseCaches gives up the unused buffers that are kept for speed.
+func releaseCaches() {
+	data.ReleaseIdleExtents()
+	bulk.Trim()
 }
 
 // processMemory holds sizes in bytes.
@@ -70,7 +100,7 @@ func readMemory(resident int64) processMemory {
 	return m
 }
 
-// goLimit returns the value for debug.SetMemoryLimit in a container with the given limit.
+// goLimit returns the value for debug.SetMemoryLimit if limit bytes are available.
 func (m processMemory) goLimit(limit int64) int64 {
 	outsideRuntime := max(m.resident-m.runtime, 0)
 	return max(limit/100*ceilingPercent-outsideRuntime, m.needed+m.live/100*minGarbagePercent+garbageBytes)

@@ -11,15 +11,10 @@ func Append(dst, src []byte) []byte {
 	return append(dst, src...)
 }
 
-// appendLarge appends src to dst in chunks. When it grows dst, it reserves at least one extra chunk, so that appending
-// a few bytes after a large value does not cause another reallocation.
+// appendLarge appends src to dst in chunks.
 func appendLarge(dst, src []byte) []byte {
 	n := len(dst) + len(src)
-	if n > cap(dst) {
-		larger := make([]byte, len(dst), max(n+chunkSize, len(dst)+len(dst)/2))
-		Copy(larger, dst)
-		dst = larger
-	}
+	dst = Reserve(dst, len(src))
 	Copy(dst[len(dst):n], src)
 	return dst[:n]
 }

@@ -50,7 +50,7 @@ func classSize(class int) int {
 // buffer, and may either pass it to Put or leave it to the garbage collector.
 func Get(n int) []byte {
 	if n < MinPooled || n > MaxPooled {
-		return make([]byte, 0, n)
+		return allocate(n)
 	}
 	class := classAtMost(n)
 	if classSize(class) < n {

@@ -81,5 +81,9 @@ func (q *OutputQueue) Release(committed uint64) []byte {
 	from := q.released
 	q.released = q.parts[n-1].end
 	q.parts = q.parts[:copy(q.parts, q.parts[n:])]
-	return q.buf[from:q.released]
+	out := q.buf[from:q.released]
+	if q.Empty() && cap(q.buf) > bulk.MaxPooled {
+		q.buf, q.released = nil, 0
+	}
+	return out
 }

@@ -61,6 +61,9 @@ type Cursor struct {
 	kind keyspace.Kind
 }
 
+// IsResumable reports whether large values of a kind are encoded in parts.
+func IsResumable(kind keyspace.Kind) bool { return types.Of(kind).RDB.WriteMore != nil }
+
 // Resume returns a Cursor for the large value in record r, at a position returned by Cursor.Position.
 func Resume(ks *keyspace.Keyspace, r data.Ref, pos uint64) *Cursor {
 	cursor := &Cursor{at: codec.Cursor{KS: ks, Pos: pos, Object: ks.Object(r)}, kind: ks.Kind(r)}

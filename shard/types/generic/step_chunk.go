@@ -11,12 +11,17 @@ import (
 // length and its expiry.
 var stepSmallImageSpec = keyStep(464, "~smallimage", 4, command.ReadOnly, command.RO|command.Access)
 
+// maxImageBytes is the size above which ~smallimage replies with the size of a collection that has few elements.
+const maxImageBytes = 8 << 20
+
 func stepSmallImage(c *engine.Ctx) {
 	switch r := c.Find(); {
 	case r == 0:
 		c.Out.Null()
 	case c.KS.Object(r) != nil && int64(c.KS.Object(r).Len()) > intArg(c, 2):
 		c.Out.Int(int64(c.KS.Object(r).Len()))
+	case c.KS.Object(r) != nil && c.KS.MemBytes(r) > maxImageBytes:
+		c.Out.Int(c.KS.MemBytes(r))
 	case c.KS.IsByteValue(r) && int64(len(c.KS.Arena.Val(r))) > intArg(c, 3):
 		c.Out.Int(int64(len(c.KS.Arena.Val(r))))
 	case c.KS.Kind(r) == keyspace.String && int64(len(c.KS.Arena.Val(r))) > intArg(c, 3):

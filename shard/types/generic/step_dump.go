@@ -34,6 +34,9 @@ func stepDump(c *engine.Ctx) {
 		c.Out.Null()
 		return
 	}
+	if !rdb.IsResumable(c.KS.Kind(r)) && !c.MayReturn(int(c.KS.MemBytes(r))) {
+		return
+	}
 	cursor, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	scratch := engine.Scratch[dumpScratch](c)
 	e, chunk := &scratch.encoder, append(scratch.chunk[:0], make([]byte, DumpHeader)...)

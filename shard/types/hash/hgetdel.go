@@ -28,7 +28,11 @@ func hgetdel(c *engine.Ctx) {
 	if !ok {
 		return
 	}
+	mayBeTooLarge := c.ExceedsReplyRoom(r)
 	h, deleted := openToWrite(c, r, fields, 1), changedFields{}
+	if mayBeTooLarge && !valuesFit(c, &h, fields) {
+		return
+	}
 	c.Out.Array(len(fields))
 	for _, field := range fields {
 		writeField(c, &h, field)

@@ -38,13 +38,9 @@ func hgetex(c *engine.Ctx) {
 		c.Out.Error(o.err)
 		return
 	}
+	mayBeTooLarge := len(o.fields) > 1 || c.ExceedsReplyRoom(r)
 	h, changed := openToWrite(c, r, o.fields, 1), changedFields{}
-	writeValues := func(*reply.Writer) {
-		for _, field := range o.fields {
-			writeField(c, &h, field)
-		}
-	}
-	if len(o.fields) > 1 && !c.ReplyFits(writeValues) {
+	if mayBeTooLarge && !valuesFit(c, &h, o.fields) {
 		return
 	}
 	c.Out.Array(len(o.fields))
@@ -86,4 +82,13 @@ func parseGetex(args [][]byte, now int64) (o options, persist bool) {
 	}
 	o.failIf(o.fields == nil, errMissingFields)
 	return o, persist
+}
+
+// valuesFit is engine.Ctx.ReplyFits for the values of the given fields.
+func valuesFit(c *engine.Ctx, h *Hash, fields [][]byte) bool {
+	return c.ReplyFits(func(*reply.Writer) {
+		for _, field := range fields {
+			writeField(c, h, field)
+		}
+	})
 }

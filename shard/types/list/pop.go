@@ -77,11 +77,19 @@ func pop(c *engine.Ctx, side end) {
 	case n == 0:
 		c.Out.Array(0)
 	case c.ExceedsBudget(int(min(n, int64(l.Len())))):
+	case c.ExceedsReplyRoom(r) && !mayPop(c, &l, side, n):
 	case hasCount:
 		popArray(c, &l, side, n)
 	default:
 		popOne(c, &l, side)
 	}
+}
+
+// mayPop is engine.Ctx.MayReturn for up to n elements at the given end.
+func mayPop(c *engine.Ctx, l *List, side end, n int64) bool {
+	size := 0
+	l.walk(side, int(min(n, int64(l.Len()))), func(v listpack.Value) { size += len(v.Str) + reply.BulkOverhead })
+	return c.MayReturn(size)
 }
 
 func popOne(c *engine.Ctx, l *List, side end) {

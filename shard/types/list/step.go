@@ -30,7 +30,7 @@ func popFirst(c *engine.Ctx) {
 	if len(c.Args) > 3 {
 		n, _ = num.ParseInt(c.Args[3])
 	}
-	if c.ExceedsBudget(int(min(n, int64(l.Len())))) {
+	if c.ExceedsBudget(int(min(n, int64(l.Len())))) || c.ExceedsReplyRoom(r) && !mayPop(c, &l, parseEnd(c.Args[2]), n) {
 		return
 	}
 	c.Out.Array(2)

@@ -28,11 +28,10 @@ func (s *Set) WriteChunk(w *reply.Writer, pos uint64, n, limit int) (written int
 	}
 	start := len(w.Buf)
 	for written < n && len(w.Buf)-start < limit {
-		resume, done := s.dict.Table().Scan(s.ks.Arena, s.ks.Hasher(), pos, min(n-written, scanBatch),
-			func(r data.Ref) {
-				w.Bulk(s.ks.Arena.Key(r))
-				written++
-			})
+		resume, done := s.ks.ScanBatch(s.dict, pos, min(n-written, scanBatch), func(r data.Ref) {
+			w.Bulk(s.ks.Arena.Key(r))
+			written++
+		})
 		if pos = resume; done {
 			return written, 0
 		}

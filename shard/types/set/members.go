@@ -1,6 +1,10 @@
 package set
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/troupedb/troupe/shard/data/bulk"
+)
 
 // Members is a RESP-encoded array of members, as returned by SMEMBERS and by the steps that filter it. It is always
 // generated internally, so malformed input panics.
@@ -84,13 +88,13 @@ var zeros [maxHeaderBytes]byte
 
 // Add appends one encoded member.
 func (b *Builder) Add(encoded []byte) {
-	b.buf = append(b.buf, encoded...)
+	b.buf = bulk.Append(b.buf, encoded)
 	b.Len++
 }
 
 // AddAll appends n encoded members.
 func (b *Builder) AddAll(n int, encoded []byte) {
-	b.buf = append(b.buf, encoded...)
+	b.buf = bulk.Append(b.buf, encoded)
 	b.Len += n
 }
 

@@ -79,6 +79,10 @@ func spopCount(c *engine.Ctx) {
 	if c.ExceedsChangeBudget(int(min(n, size))) {
 		return
 	}
+	// The members are chosen at random, so their average size predicts the reply.
+	if c.ExceedsReplyRoom(s.ref) && !c.MayReturn(int(c.KS.MemBytes(s.ref)/size*min(n, size))) {
+		return
+	}
 	c.Changed(engine.NotifySet, "spop")
 	switch {
 	case n >= size:

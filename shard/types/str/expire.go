@@ -124,3 +124,6 @@ func writeString(c *engine.Ctx, r data.Ref) {
 	var scratch [20]byte
 	c.Out.Bulk(c.StringBytes(r, &scratch))
 }
+
+// mayReturn is engine.Ctx.MayReturn for the string in record r, which may be 0.
+func mayReturn(c *engine.Ctx, r data.Ref) bool { return r == 0 || c.MayReturn(len(c.KS.Arena.Val(r))) }

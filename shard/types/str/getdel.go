@@ -25,7 +25,7 @@ var getdelSpec = command.Spec{
 func getdel(c *engine.Ctx) {
 	c.KS.CountLookups = true // this write also counts as a read
 	r, ok := c.FindString()
-	if !ok {
+	if !ok || !mayReturn(c, r) {
 		return
 	}
 	writeString(c, r)

@@ -48,7 +48,7 @@ func getex(c *engine.Ctx) {
 		return
 	}
 	expiry, ok := expire.expiry(c)
-	if !ok {
+	if !ok || !mayReturn(c, r) {
 		return
 	}
 	writeString(c, r)

@@ -28,7 +28,7 @@ var getsetSpec = command.Spec{
 func getset(c *engine.Ctx) {
 	c.KS.CountLookups = true // this write also counts as a read
 	r, ok := c.FindString()
-	if !ok {
+	if !ok || !mayReturn(c, r) {
 		return
 	}
 	writeString(c, r)

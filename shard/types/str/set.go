@@ -88,6 +88,8 @@ func setWith(c *engine.Ctx, o *setOptions, expiry int64) {
 		}
 	}
 	switch {
+	case o.get && !mayReturn(c, r):
+		return
 	case o.get:
 		writeString(c, r)
 	case shouldWrite:

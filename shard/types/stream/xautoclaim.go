@@ -108,7 +108,8 @@ func (cl *claim) autoClaim(c *engine.Ctx, from ID, count int64) {
 	c.Out = &claimed
 	n, tries, pending := 0, count*autoAttemptsFactor, &cl.group.pending
 	pos, _ := pending.seek(from)
-	for ; tries > 0 && count > 0 && pending.at(pos) != nil; tries-- {
+	maxBytes := c.ReplyRoom() / 2 // The cursor lets the client fetch the entries for which there is no room.
+	for ; tries > 0 && count > 0 && len(claimed.Buf) < maxBytes && pending.at(pos) != nil; tries-- {
 		i := *pending.at(pos)
 		from = i.id
 		if _, exists := cl.s.entries.get(from); !exists {

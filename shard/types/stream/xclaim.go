@@ -73,7 +73,8 @@ func xclaim(c *engine.Ctx) {
 		ids = append(ids, id)
 	}
 	last, ok := cl.parseOptions(c, i)
-	if !ok || !cl.justID && hasDuplicates(ids) && !c.ReplyFits(func(w *reply.Writer) { cl.s.writeEntries(w, ids) }) {
+	mayBeTooLarge := !cl.justID && (hasDuplicates(ids) || cl.s.MemBytes() > int64(c.ReplyRoom()))
+	if !ok || mayBeTooLarge && !c.ReplyFits(func(w *reply.Writer) { cl.s.writeEntries(w, ids) }) {
 		return
 	}
 	if last.Compare(cl.group.lastDelivered) > 0 {

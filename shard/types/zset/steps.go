@@ -241,7 +241,7 @@ func popMany(c *engine.Ctx) {
 	}
 	side := popEnd(c.ArgIs(2, MaxArg))
 	w := z.popWindow(side, count)
-	if c.ExceedsChangeBudget(w.N) {
+	if c.ExceedsChangeBudget(w.N) || c.ExceedsReplyRoom(r) && !mayPop(c, &z, w) {
 		return
 	}
 	c.Out.Array(2)

@@ -67,7 +67,7 @@ func pop(c *engine.Ctx, side popEnd) {
 		return
 	}
 	w := z.popWindow(side, count)
-	if c.ExceedsChangeBudget(w.N) {
+	if c.ExceedsChangeBudget(w.N) || c.ExceedsReplyRoom(r) && !mayPop(c, &z, w) {
 		return
 	}
 	if len(c.Args) == 3 {
@@ -77,6 +77,15 @@ func pop(c *engine.Ctx, side popEnd) {
 		writeFlat(c, &z, w)
 	}
 	removePopped(c, &z, w, side)
+}
+
+// mayPop is engine.Ctx.MayReturn for the members and scores of a window.
+func mayPop(c *engine.Ctx, z *ZSet, w Window) bool {
+	size := 0
+	for it := z.walk(w, false); it.remaining > 0; it.advance() {
+		size += len(it.Member()) + 2*reply.BulkOverhead
+	}
+	return c.MayReturn(size)
 }
 
 // popWindow returns the window of up to count elements at the given end.

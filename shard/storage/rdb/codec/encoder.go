@@ -68,11 +68,10 @@ func WriteElements(
 func (e *Encoder) Records(
 	dst []byte, c *Cursor, end int, write func(dst []byte, r data.Ref) []byte,
 ) (out []byte, more bool) {
-	table, done := c.Object.(keyspace.TableObject).Table(), false
+	table, done := c.Object.(keyspace.TableObject), false
 	for !done && len(dst) < end {
 		e.refs = e.refs[:0]
-		c.Pos, done = table.Scan(c.KS.Arena, c.KS.Hasher(), c.Pos, scanBatch,
-			func(r data.Ref) { e.refs = append(e.refs, r) })
+		c.Pos, done = c.KS.ScanBatch(table, c.Pos, scanBatch, func(r data.Ref) { e.refs = append(e.refs, r) })
 		for _, r := range e.refs {
 			dst = write(dst, r)
 		}
