@@ -53,7 +53,7 @@ func TestLimitsUndoTheWholeCall(t *testing.T) {
 		"call('TOPK.RESERVE', k, 131073)":                            "k must be at most",
 		"call('VADD', k, 'REDUCE', 5e3, 'FP32', s:sub(1, 2e4), 'a')": "REDUCE exceeds",
 
-		"call('VADD', k, 'FP32', 'aaaa', 1) call('VSIM', k, 'ELE', 1, 'FILTER', s .. s)":              "too complex",
+		"call('VADD', k, 'FP32', 'aaaa', 1) call('VSIM', k, 'ELE', 1, 'FILTER', s, 'FILTER', s)":      "too complex",
 		"call('CF.RESERVE', k, 1e5, 'EXPANSION', 32768) call('CF.INSERT', k, 'ITEMS', 1, 1, 1, 1, 1)": "would exceed",
 	} {
 		for i, k := range []string{key, remote} {

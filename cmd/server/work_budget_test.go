@@ -33,9 +33,12 @@ var expensiveCommands = map[string][]string{
 	"array":  {"ARSET K 0 x70000 #", "AROP K 0 70000 SUM", "ARGREP K - + MATCH none"},
 	"ReJSON-RL": {
 		"JSON.SET K $ " + strings.Repeat("[", 40) + strings.Repeat("]", 40), "JSON.GET K $..*..*..*..x",
-		"JSON.DEL K $..*..*..*..x",
+		"JSON.DEL K $..*..*..*..x", "JSON.GET K x300 $" + strings.Repeat(".a", 500) + "#",
 	},
-	"vectorset": {"x4 VADD K VALUES 2 1 # e#", "VRANDMEMBER K -70000"},
+	"vectorset": {
+		"x4 VADD K VALUES 2 1 # e#", "VRANDMEMBER K -70000",
+		"VSIM K ELE e0 x70 FILTER " + strings.Repeat("!", 1000) + "1",
+	},
 	"MBbloom--": {"BF.RESERVE K 0.000000001 10000", "BF.MADD K x3000 #", "BF.MEXISTS K x3000 #"},
 	"MBbloomCF": {"CF.RESERVE K 10000 MAXITERATIONS 1000", "CF.INSERTNX K ITEMS x100 #"},
 	"CMSk-TYPE": {"CMS.INITBYDIM K 10 1000", "CMS.INCRBY K x100 # 1", "CMS.QUERY K x100 #"},

@@ -43,6 +43,13 @@ func get(c *call) error {
 	if err != nil {
 		return err
 	}
+	pathBytes := 0
+	for _, path := range paths {
+		pathBytes += len(path)
+	}
+	if err = c.charge(pathBytes * pathByteCost); err != nil {
+		return err
+	}
 	if err = c.open(len(c.Args)); err != nil || c.ref == 0 {
 		return c.nullOr(err)
 	}

@@ -92,6 +92,16 @@ func isLongSearch(all [][]byte) bool {
 	return false
 }
 
+// filterBytes returns the total length of the arguments that follow the keyword FILTER.
+func filterBytes(all [][]byte) (n int) {
+	for i := 5; i < len(all); i++ {
+		if engine.IsKeyword(all[i-1], "FILTER") {
+			n += len(all[i])
+		}
+	}
+	return n
+}
+
 func vsim(c *engine.Ctx) {
 	s, ok := find(c)
 	if !ok {
@@ -103,6 +113,13 @@ func vsim(c *engine.Ctx) {
 	}
 	if run := s.suspended.resume(c.Slice); run != nil {
 		run.advance(c, s)
+		return
+	}
+	// Every expression is compiled, although only the last one applies.
+	if n := filterBytes(c.Args); n > jsonfilter.MaxExpressionBytes {
+		c.Out.Error(filterError(jsonfilter.ErrTooComplex))
+		return
+	} else if c.ExceedsBudget(n) {
 		return
 	}
 	q := similarity{Query: hnsw.Query{Count: defaultCount, EF: defaultSearchEF}, epsilon: 1}
