@@ -212,9 +212,13 @@ func (t *InlineTxn) Step(shard int, r *engine.Request) (ran bool) {
 		return false
 	}
 	r.Scratch = &t.scratch
-	before := e.KS.Arena.Footprint()
-	e.Step(r, t.journal(shard))
-	t.stored += max(e.KS.Arena.Footprint()-before, 0)
+	if t.writes {
+		before := e.KS.Arena.Footprint()
+		e.Step(r, t.journal(shard))
+		t.stored += max(e.KS.Arena.Footprint()-before, 0)
+	} else {
+		e.Step(r, nil)
+	}
 	if e.Abandoned() {
 		return false
 	}

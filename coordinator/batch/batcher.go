@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
@@ -156,7 +158,8 @@ const (
 func (b *Batcher[C]) newBatch(q *queue[C], call *saga.Call) *Batch[C] {
 	var batch *Batch[C]
 	if n := len(b.free); n > 0 {
-		batch, b.free = b.free[n-1], b.free[:n-1]
+		batch = b.free[n-1]
+		b.free = slices.Delete(b.free, n-1, n)
 	} else {
 		batch = &Batch[C]{batcher: b}
 		batch.saga = b.host.NewSaga(batch)

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/invariants"
@@ -207,7 +208,8 @@ const (
 func (t *Table) add(saga engine.SagaID, number uint64) *attempt {
 	var a *attempt
 	if n := len(t.free); n > 0 {
-		a, t.free = t.free[n-1], t.free[:n-1]
+		a = t.free[n-1]
+		t.free = slices.Delete(t.free, n-1, n) // This clears the slot, which would keep huge replies alive.
 	} else {
 		a = &attempt{}
 	}

@@ -42,14 +42,18 @@ func longRead(t *saga.Tx) {
 // joinText replies with a string that begins with first, and continues with the remaining parts.
 func joinText(t *saga.Tx, args [][]byte, first []byte, more bool) {
 	parts, size := [][]byte{first}, len(first)
+	room := t.Env().Shards.ReplyRoom()
 	for more {
 		var part []byte
 		part, more = readSlice(t, args)
 		reserveText(t, len(part))
 		parts, size = append(parts, part), size+len(part)
 		t.CheckReplyLimit(size - int(t.Env().Shards.Config().MaxBulkLen)) // A reply may exceed its limit by one value.
+		if size > room {
+			t.AbortAtLimit(reply.ErrTooLarge)
+		}
 	}
-	t.Out.Bulk(bytes.Join(parts, nil))
+	t.Out.BulkParts(parts, size)
 }
 
 // readSlice runs the step engine.ReadSlice, and advances the cursor in its arguments.

@@ -286,7 +286,8 @@ var parameters = slices.Concat([]parameter{
 		doc: "How long eviction may delay a command, on a scale from 0 (shortest) to 100 (no limit)."},
 	{name: "maxmemory-clients", kind: bytesOrPercent{}, defaultValue: "0",
 		doc: "The limit on the memory of all clients of a node, in bytes or as a percentage of maxmemory; 0 means " +
-			"a quarter of maxmemory less 64 MiB but at least 64 MiB, or no limit if maxmemory is 0."},
+			"a quarter of maxmemory less 64 MiB but at least 64 MiB and proto-max-reply-len, " +
+			"or no limit if maxmemory is 0."},
 	{name: "lfu-log-factor", kind: anyInt, defaultValue: "10",
 		doc: "How slowly a key's access counter grows under an LFU policy; a higher value distinguishes hotter keys."},
 	{name: "lfu-decay-time", kind: anyInt, defaultValue: "1",

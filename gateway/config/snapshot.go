@@ -98,7 +98,7 @@ func (s *Store) clientMemoryLimit() int64 {
 	case n > 0:
 		return max(n, minBytes)
 	case maxMemory > 0:
-		return engine.CallAllowance(maxMemory)
+		return max(engine.CallAllowance(maxMemory), s.number("proto-max-reply-len"))
 	}
 	return 0
 }

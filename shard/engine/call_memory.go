@@ -58,6 +58,9 @@ func (m *Memory) bufferRoom() int { return int(max(m.callRoom()/BufferCopies, or
 // also applies to a single value.
 func (m *Memory) ReplyRoom(cfg *Config) int {
 	room := int(max(m.callRoom()/replyCopies, MinMessageBytes))
+	if limit := m.limit.Load(); limit > 0 { // By default, a client with a larger reply would be disconnected.
+		room = min(room, int(CallAllowance(limit)))
+	}
 	if cfg != nil && cfg.MaxReplyIsSet {
 		return max(room, cfg.MaxReply)
 	}

@@ -110,8 +110,8 @@ func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 	return !exceeded
 }
 
-// ReplyRoom returns the size in bytes up to which a write may return stored data. The writes of an upstream server are
-// never refused.
+// ReplyRoom returns the size in bytes up to which a command may return stored data. The writes of an upstream server
+// are never refused.
 func (c *Ctx) ReplyRoom() int {
 	if c.Cfg.HasUpstream() {
 		return math.MaxInt

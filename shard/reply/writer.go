@@ -85,6 +85,19 @@ func (w *Writer) BulkString(s string) {
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 
+// BulkParts appends the concatenation of parts, whose lengths add up to size, as a bulk string.
+func (w *Writer) BulkParts(parts [][]byte, size int) {
+	if !w.admit(size) {
+		return
+	}
+	w.bulkHeader(size)
+	w.Buf = bulk.Reserve(w.Buf, size)
+	for _, part := range parts {
+		w.Buf = bulk.Append(w.Buf, part)
+	}
+	w.Buf = append(w.Buf, '\r', '\n')
+}
+
 // BulkInt appends n in decimal as a bulk string.
 func (w *Writer) BulkInt(n int64) {
 	var scratch [20]byte

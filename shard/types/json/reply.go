@@ -47,7 +47,7 @@ func (c *call) beginText() *jsondoc.Printer {
 	if c.printer.Style.Size() == 0 {
 		oneValue *= plainTextPerByte
 	}
-	limit := c.Cfg.ReplyLimit(engine.Normal) + oneValue
+	limit := min(c.Cfg.ReplyLimit(engine.Normal)+oneValue, c.ReplyRoom())
 	c.printer.Limit = min(baseTextBytes+textPerByte*c.size, limit, jsondoc.MaxBytes)
 	return &c.printer
 }
