@@ -12,8 +12,9 @@ import (
 
 const (
 	// ballastBytes is the size of a value that makes a shard's move last a few seconds, on links with arrivalDelay.
-	ballastBytes = 500 << 10
-	arrivalDelay = 25 * time.Millisecond
+	ballastBytes = 800 << 10
+	// arrivalDelay is well below the response time from which the cluster would quarantine the target as slow.
+	arrivalDelay = 16 * time.Millisecond
 	// arrivalsTimeout limits how long shards keep arriving before the journal must have shrunk.
 	arrivalsTimeout = time.Minute
 )
