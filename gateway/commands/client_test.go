@@ -1,4 +1,4 @@
-package connection_test
+package commands_test
 
 import (
 	"runtime"

@@ -1,4 +1,4 @@
-package aclcmd_test
+package commands_test
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-package configcmd_test
+package commands_test
 
 import (
 	"fmt"

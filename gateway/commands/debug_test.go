@@ -1,4 +1,4 @@
-package debug_test
+package commands_test
 
 import (
 	"log/slog"

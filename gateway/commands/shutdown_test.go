@@ -1,4 +1,4 @@
-package persistence_test
+package commands_test
 
 import (
 	"testing"

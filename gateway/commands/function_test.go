@@ -1,4 +1,4 @@
-package scripting_test
+package commands_test
 
 import (
 	"testing"
