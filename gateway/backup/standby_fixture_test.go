@@ -1,4 +1,4 @@
-package standby_test
+package backup_test
 
 import (
 	"context"
@@ -25,8 +25,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
 )
 
-// fixture has a source that backs up, and a node with other shards that can become its standby.
-type fixture struct {
+// standbyFixture has a source that backs up, and a node with other shards that can become its standby.
+type standbyFixture struct {
 	t                    *testing.T
 	objects              *objectstoretest.Memory
 	archive              *archive.Archive
@@ -64,9 +64,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func newFixture(t *testing.T) *fixture {
+func newStandbyFixture(t *testing.T) *standbyFixture {
 	t.Parallel()
-	f := &fixture{t: t, objects: &objectstoretest.Memory{}, expectedLoads: 1}
+	f := &standbyFixture{t: t, objects: &objectstoretest.Memory{}, expectedLoads: 1}
 	f.archive, f.store = archive.New(f.objects), &faultyStore{Store: f.objects}
 	f.sourceNode = servertest.Start(t, func(cfg *server.Config) {
 		cfg.Shards, cfg.OpenStore = 5, func(string) (objectstore.Store, error) { return f.objects, nil }
@@ -80,7 +80,7 @@ func newFixture(t *testing.T) *fixture {
 }
 
 // await polls until check returns nil.
-func (f *fixture) await(check func() error) {
+func (f *standbyFixture) await(check func() error) {
 	f.t.Helper()
 	for deadline := time.Now().Add(2 * servertest.Timeout); ; time.Sleep(10 * time.Millisecond) {
 		err := check()
@@ -102,13 +102,13 @@ func decode[T any](t *testing.T, reply string) (v *T) {
 	return v
 }
 
-func (f *fixture) status() *stats.Standby {
+func (f *standbyFixture) status() *stats.Standby {
 	f.t.Helper()
 	return decode[stats.Standby](f.t, f.standby.Do("TROUPE STANDBY STATUS"))
 }
 
 // awaitProblem waits until the standby is in the given phase, and reports a problem with the given text.
-func (f *fixture) awaitProblem(phase stats.StandbyPhase, text string) {
+func (f *standbyFixture) awaitProblem(phase stats.StandbyPhase, text string) {
 	f.t.Helper()
 	f.await(func() error {
 		if st := f.status(); st.Phase != phase || !strings.Contains(st.Problem, text) {
@@ -119,19 +119,19 @@ func (f *fixture) awaitProblem(phase stats.StandbyPhase, text string) {
 }
 
 // start starts the standby, and waits until it has caught up.
-func (f *fixture) start() {
+func (f *standbyFixture) start() {
 	f.t.Helper()
 	decode[stats.Standby](f.t, f.standby.Do("TROUPE STANDBY START /archive"))
 	f.catchUp()
 }
 
-func (f *fixture) promote(option string) *standby.Promotion {
+func (f *standbyFixture) promote(option string) *standby.Promotion {
 	f.t.Helper()
 	return decode[standby.Promotion](f.t, f.standby.Do("TROUPE STANDBY PROMOTE "+option))
 }
 
 // mark writes a new value to the key "mark" in the source, and returns the reply to a GET of it.
-func (f *fixture) mark() string {
+func (f *standbyFixture) mark() string {
 	f.marks++
 	f.source.Expect("SELECT 0", "+OK")
 	f.source.Expect(fmt.Sprint("SET mark ", f.marks), "+OK")
@@ -140,7 +140,7 @@ func (f *fixture) mark() string {
 
 // catchUp waits until the standby has exactly the source's keys. It fails if that took an unexpected reload, which
 // would hide any error in applying changes.
-func (f *fixture) catchUp() {
+func (f *standbyFixture) catchUp() {
 	f.t.Helper()
 	mark := f.mark()
 	f.await(func() error {
@@ -155,7 +155,7 @@ func (f *fixture) catchUp() {
 }
 
 // archived waits until the archive has the source's keys, turns the source's backups off, and returns the last point.
-func (f *fixture) archived() *archive.Manifest {
+func (f *standbyFixture) archived() *archive.Manifest {
 	f.t.Helper()
 	f.await(func() error {
 		m := must(f.archive.Latest(f.t.Context()))
@@ -188,7 +188,7 @@ func keysOf(node *server.Node) *keyspace.Keyspace {
 }
 
 // restore returns the keys of a point.
-func (f *fixture) restore(m *archive.Manifest) *keyspace.Keyspace {
+func (f *standbyFixture) restore(m *archive.Manifest) *keyspace.Keyspace {
 	all, ctx := keyspace.New(0, slot.Count, 0), f.t.Context()
 	point := must(f.archive.Download(ctx, m, archive.DownloadOptions{File: &objectstoretest.File{}}))
 	for i := range m.Ranges {
@@ -210,7 +210,7 @@ func compare(want, got *keyspace.Keyspace) error {
 }
 
 // appendManifest adds a manifest without changes to an archive whose source has stopped, after passing it to edit.
-func (f *fixture) appendManifest(edit func(*archive.Manifest)) *archive.Manifest {
+func (f *standbyFixture) appendManifest(edit func(*archive.Manifest)) *archive.Manifest {
 	m := must(f.archive.Latest(f.t.Context()))
 	m.Stamp = archive.Stamp{Number: m.Number + 1, Time: m.Time.Add(time.Second)}
 	m.LastPoint, m.Events, m.Inline = m.Stamp, nil, nil
@@ -223,7 +223,7 @@ func (f *fixture) appendManifest(edit func(*archive.Manifest)) *archive.Manifest
 }
 
 // setChanges gives the first range of a manifest the given operations. Keys with the tag {f} are in that range.
-func (f *fixture) setChanges(m *archive.Manifest, ops []byte) {
+func (f *standbyFixture) setChanges(m *archive.Manifest, ops []byte) {
 	changes := must(f.archive.WriteChanges(f.t.Context(), m.Number, [][][]byte{{ops}}, 0, func() {}))
 	r := &m.Ranges[0]
 	r.Section, r.End = changes.Sections[0], r.End.After(ops)

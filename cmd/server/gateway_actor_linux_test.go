@@ -1,4 +1,4 @@
-package gateway_test
+package server_test
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ import (
 
 const timeout = 30 * time.Second
 
-func startNode(t *testing.T, loops int) *server.Node {
+func startGatewayNode(t *testing.T, loops int) *server.Node {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Shards, cfg.Loops, cfg.Logger = 0, 2, loops, slog.New(slog.DiscardHandler)
@@ -86,7 +86,7 @@ func (c *conn) wantDisconnect() {
 
 // TestCommandsRunInReceive makes ECHO reply with its own stack trace, and reads that before and after a restart.
 func TestCommandsRunInReceive(t *testing.T) {
-	node := startNode(t, 1)
+	node := startGatewayNode(t, 1)
 	echo := session.Command{
 		Spec: node.Server.Table.Lookup([]byte("echo")).Spec,
 		Run:  func(_ *session.Session, r *session.LocalCall) { r.Out.Bulk(debug.Stack()) },
@@ -100,7 +100,7 @@ func TestCommandsRunInReceive(t *testing.T) {
 }
 
 func TestRestartReleasesClients(t *testing.T) {
-	node := startNode(t, 1)
+	node := startGatewayNode(t, 1)
 	subscriber, watcher, blocked := dial(t, node), dial(t, node), dial(t, node)
 	subscriber.do("SUBSCRIBE", "channel")
 	watcher.do("SET", "key", "kept")
@@ -135,7 +135,7 @@ func TestRestartReleasesClients(t *testing.T) {
 }
 
 func TestRestartSparesOtherLoops(t *testing.T) {
-	node := startNode(t, 2)
+	node := startGatewayNode(t, 2)
 	failing, other := dial(t, node), dial(t, node) // connections are assigned round-robin
 	failing.failLoop()
 	failing.wantDisconnect()
@@ -146,12 +146,12 @@ func TestRestartSparesOtherLoops(t *testing.T) {
 
 func TestStopDuringRestart(t *testing.T) {
 	for range 5 {
-		t.Run("", func(t *testing.T) { dial(t, startNode(t, 1)).failLoop() })
+		t.Run("", func(t *testing.T) { dial(t, startGatewayNode(t, 1)).failLoop() })
 	}
 }
 
 func TestRepeatedFailuresStopNode(t *testing.T) {
-	node := startNode(t, 1)
+	node := startGatewayNode(t, 1)
 	for range 5 {
 		c := dial(t, node)
 		if err := node.Err(); err != nil {

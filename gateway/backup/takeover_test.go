@@ -1,4 +1,4 @@
-package archiver_test
+package backup_test
 
 import (
 	"bufio"

@@ -1,4 +1,4 @@
-package standby_test
+package backup_test
 
 import (
 	"encoding/binary"
@@ -23,12 +23,12 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-var rounds = flag.Uint64("rounds", 4, "how many times TestEveryCommand compares the standby with its source")
+var commandRounds = flag.Uint64("rounds", 4, "how many times TestEveryCommand compares the standby with its source")
 
 // TestEveryCommand sends random commands of all kinds to both clusters. The standby must refuse the writes, must not
 // change with the reads, and must end up with the exact bytes of the source.
 func TestEveryCommand(t *testing.T) {
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	grammar := must(sequences.ReadGrammar(f.sourceNode.Addr().String()))
 	grammar = slices.DeleteFunc(grammar, func(c sequences.Command) bool { // These may wait for a long time.
 		return slices.ContainsFunc(c.Args, func(a sequences.Arg) bool { return a.Name == "timeout" })
@@ -52,7 +52,7 @@ func TestEveryCommand(t *testing.T) {
 	run(1000, f.source)
 	f.start()
 	between := []string{"SWAPDB 0 1", "SELECT 1", "FLUSHDB", "SWAPDB 2 0", "SELECT 0", "PING", "FLUSHALL"}
-	for round := range *rounds {
+	for round := range *commandRounds {
 		for i := range uint64(6) {
 			f.source.Do(between[(6*round+i)%uint64(len(between))])
 			run(25*round+i, f.source, f.standby)
@@ -67,7 +67,7 @@ func TestEveryCommand(t *testing.T) {
 }
 
 func TestStartIsRefused(t *testing.T) {
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	f.standby.Expect("ACL SETUSER reader on nopass +@all %R~* ~app:* (~* +strlen)", "+OK")
 	reader := servertest.Dial(t, f.node)
 	reader.Expect("AUTH reader x", "+OK")
@@ -92,7 +92,7 @@ func TestStartIsRefused(t *testing.T) {
 
 // TestClientsOfStandby checks what clients may do, and that they learn of the changes.
 func TestClientsOfStandby(t *testing.T) {
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	loadLibrary := func(result string) {
 		f.source.SendArgs("FUNCTION", "LOAD", "REPLACE", "#!lua name=lib\nredis.register_function{function_name='f', "+
 			"callback=function() return "+result+" end, flags={'no-writes'}}")
@@ -141,7 +141,7 @@ func TestClientsOfStandby(t *testing.T) {
 
 // TestPromoteAppliesRemainingPoints promotes a standby that has fallen behind.
 func TestPromoteAppliesRemainingPoints(t *testing.T) {
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	f.start()
 	f.store.down.Store(true)
 	f.awaitProblem(stats.StandbyFollowing, errUnreachable.Error())
@@ -164,7 +164,7 @@ func TestPromoteAppliesRemainingPoints(t *testing.T) {
 
 func TestPromoteWithoutStore(t *testing.T) {
 	slowtest.Skip(t)
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	f.start()
 	f.store.down.Store(true)
 	f.awaitProblem(stats.StandbyFollowing, errUnreachable.Error())
@@ -177,7 +177,7 @@ func TestPromoteWithoutStore(t *testing.T) {
 }
 
 func TestWhileLoading(t *testing.T) {
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	f.store.basesDown.Store(true)
 	f.standby.Do("TROUPE STANDBY START /archive")
 	f.awaitProblem(stats.StandbyLoading, errUnreachable.Error())
@@ -193,7 +193,7 @@ func TestWhileLoading(t *testing.T) {
 
 // TestReloadAfterGap verifies that the old point is served until the new one has been downloaded.
 func TestReloadAfterGap(t *testing.T) {
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	f.start()
 	f.store.basesDown.Store(true)
 	f.source.Expect("CONFIG SET backup-backlog-size 1mb", "+OK")
@@ -208,7 +208,7 @@ func TestReloadAfterGap(t *testing.T) {
 
 func TestReloadAfterLargePoint(t *testing.T) {
 	slowtest.Skip(t)
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	f.start()
 	f.archived()
 	f.appendManifest(func(m *archive.Manifest) {
@@ -234,7 +234,7 @@ func TestStops(t *testing.T) {
 		"another cluster": func(m *archive.Manifest) { m.Owner.Origin, m.OwnedSince = "other", m.Number },
 	} {
 		t.Run(problem, func(t *testing.T) {
-			f := newFixture(t)
+			f := newStandbyFixture(t)
 			f.start()
 			last := f.archived()
 			f.appendManifest(edit)
@@ -282,7 +282,7 @@ func TestForgedPoint(t *testing.T) {
 		"value that expands": {sparseSet(20_000), "not enough memory"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t)
+			f := newStandbyFixture(t)
 			f.start()
 			f.standby.Expect("CONFIG SET maxmemory 64mb", "+OK")
 			last := f.archived()
@@ -299,7 +299,7 @@ func TestForgedPoint(t *testing.T) {
 }
 
 func TestWaitsForMemory(t *testing.T) {
-	f := newFixture(t)
+	f := newStandbyFixture(t)
 	f.start()
 	f.standby.Expect("CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru", "+OK")
 	f.mark()
