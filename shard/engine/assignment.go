@@ -50,7 +50,7 @@ func (e *Engine) Open(epoch uint64) {
 	}
 	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
 	e.samples.count = 0
-	e.stamps.reset(e.KS.Now())
+	e.stamps.Reset(e.KS.Now())
 }
 
 // Seal starts sealing the shard for a move. It holds back new commands and sagas, and wounds the running sagas, so that

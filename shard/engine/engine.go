@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
+	"github.com/troupedb/troupe/shard/engine/stamps"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
@@ -42,7 +43,7 @@ type Engine struct {
 	Changes uint64
 	// Commands counts executed commands, including saga steps.
 	Commands  uint64
-	stamps    stampTable
+	stamps    stamps.Table
 	abandoned bool // see Abandoned
 	dormant   bool // see CheckDormant
 
@@ -111,7 +112,7 @@ func New(opts Options) *Engine {
 	e := &Engine{
 		KS:         keyspace.New(opts.FirstSlot, opts.Slots, opts.Seed),
 		assignment: assignment{epoch: 1, closed: opts.Closed},
-		stamps:     newStampTable(),
+		stamps:     stamps.New(),
 		cfg:        opts.Config,
 		handlers:   opts.Handlers,
 		rand:       rng.New(opts.Seed),
@@ -302,9 +303,9 @@ func (e *Engine) run(r *Request) {
 	switch {
 	case reads && !r.StampsRead, e.branches.running != nil: // A saga stamps its keys when it unlocks them.
 	case r.Key > 0:
-		e.stamps.add(c.Key.Hash, e.KS.Now())
+		e.stamps.Add(c.Key.Hash, e.KS.Now())
 	default:
-		e.stamps.addAll(e.KS.Now())
+		e.stamps.AddAll(e.KS.Now())
 	}
 	if r.Client.Tracks && reads {
 		e.tracking.track(e.KS, c.Key.Name, r.Client.ID, e.cfg.TrackedKeys)
@@ -541,7 +542,7 @@ func (e *Engine) Expired(k *keyspace.Key) {
 
 // keyExpired accounts for the removal of a key that has expired, or whose fields have all expired.
 func (e *Engine) keyExpired(k *keyspace.Key) {
-	e.stamps.add(k.Hash, e.KS.Now())
+	e.stamps.Add(k.Hash, e.KS.Now())
 	e.keyChanged(k)
 	if e.outbox.feed != nil {
 		e.outbox.feed.AddRemoval(k, e.cfg.LazyFree.Expire)

@@ -63,7 +63,7 @@ func (e *Engine) HashExpired(k *keyspace.Key, fields int, names [][]byte) {
 
 // FieldsExpired implements keyspace.Events.
 func (e *Engine) FieldsExpired(k *keyspace.Key, names [][]byte, changes int) {
-	e.stamps.add(k.Hash, e.KS.Now())
+	e.stamps.Add(k.Hash, e.KS.Now())
 	e.keyChanged(k)
 	if e.outbox.feed != nil {
 		e.outbox.feed.AddFieldRemoval(k, names, changes)

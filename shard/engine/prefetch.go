@@ -20,7 +20,7 @@ func (e *Engine) PrefetchFields() {
 func (e *Engine) PrefetchForCommand(writes bool) {
 	data.PrefetchForWrite(e.KS)
 	if writes {
-		data.PrefetchForWrite(&e.stamps.ring[e.stamps.next%stampRingSize])
+		e.stamps.Prefetch()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/engine/stamps"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -73,15 +74,15 @@ func (e *Engine) freezeTime(b *branch) {
 func (e *Engine) beginTiming(b *branch) {
 	var stamp int64
 	since := b.time.at
-	mayBeStamped := since != 0 && e.stamps.latest() >= since
+	mayBeStamped := since != 0 && e.stamps.Latest() >= since
 	total, allKeys := e.branches.locks.Count(uint64(b.saga))
 	switch {
 	case !mayBeStamped || total == b.time.locks:
 	case allKeys:
-		stamp = e.stamps.latest()
+		stamp = e.stamps.Latest()
 	default:
 		e.branches.locks.Hashes(uint64(b.saga), b.time.locks, e.KS.Seed(), func(hash uint64) {
-			stamp = max(stamp, e.stamps.find(hash, since))
+			stamp = max(stamp, e.stamps.Find(hash, since))
 		})
 	}
 	e.timing = Timing{}
@@ -92,7 +93,7 @@ func (e *Engine) beginTiming(b *branch) {
 		b.memory.locksAndEvents += (total - b.time.locks) * lockBytes
 	}
 	b.time.locks, e.timing.LockedAt = total, e.KS.Now()
-	if stamp = max(stamp, e.KS.Now()-maxStampAge); since != 0 && stamp >= since {
+	if stamp = max(stamp, e.KS.Now()-stamps.MaxAge); since != 0 && stamp >= since {
 		e.timing.Stamp, b.time.stamp = stamp, max(b.time.stamp, stamp)
 	}
 }
@@ -131,9 +132,9 @@ func (e *Engine) noteExpiries(s *SagaStep) {
 // stampLockedKeys stamps the keys that a saga is about to unlock.
 func (e *Engine) stampLockedKeys(saga SagaID) {
 	now := e.KS.Now()
-	e.branches.locks.Hashes(uint64(saga), 0, e.KS.Seed(), func(hash uint64) { e.stamps.add(hash, now) })
+	e.branches.locks.Hashes(uint64(saga), 0, e.KS.Seed(), func(hash uint64) { e.stamps.Add(hash, now) })
 	if _, allKeys := e.branches.locks.Count(uint64(saga)); allKeys {
-		e.stamps.addAll(now)
+		e.stamps.AddAll(now)
 	}
 }
 
@@ -147,7 +148,7 @@ func (e *Engine) Advance(now int64) int64 {
 func (e *Engine) Follow(callTime, now int64) { e.clock.follow(e.KS, callTime, now) }
 
 // LatestStamp returns the latest stamp of any key, in Unix milliseconds.
-func (e *Engine) LatestStamp() int64 { return e.stamps.latest() }
+func (e *Engine) LatestStamp() int64 { return e.stamps.Latest() }
 
 // Now returns the time of the running call in Unix milliseconds. It records that the command has read the clock, which
 // can make a saga restart, so a command should call it only if it needs the result.
