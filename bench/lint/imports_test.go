@@ -25,7 +25,7 @@ var allowedImporters = map[string][]string{
 	"github.com/hashicorp/serf":               {"actors/membership"},
 	"github.com/johannesboyne/gofakes3":       {"shard/storage/objectstore/s3test"},
 	"github.com/klauspost/compress":           {"shard/storage/archive"},
-	"github.com/minio/minio-go/v7":            {"shard/storage/objectstore"},
+	"github.com/minio/minio-go/v7":            {"shard/storage/objectstore/s3"},
 	"github.com/prometheus/client_golang":     {"gateway/admin/metrics"},
 	"github.com/prometheus/common":            {"gateway/admin/metrics"},
 	"github.com/redis/go-redis/v9":            {"bench"},

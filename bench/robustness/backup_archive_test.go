@@ -145,10 +145,8 @@ func (c *cluster) awaitPoint(dir string) (h *restore.History) {
 	c.t.Helper()
 	began := time.Now()
 	c.await("a restore point", func() string {
-		store, err := objectstore.Open(dir)
-		if err == nil {
-			h, err = restore.Open(c.t.Context(), store)
-		}
+		var err error
+		h, err = restore.Open(c.t.Context(), objectstore.NewDir(dir))
 		if err != nil {
 			return err.Error()
 		}

@@ -59,7 +59,7 @@ type Config struct {
 	// Disk holds the data directory, the RDB file and temporary files. If it is nil, the operating system's is used.
 	// Configuration, TLS, ACL and secret files always come from the operating system.
 	Disk vfs.Disk
-	// OpenStore returns the store of the backup archive at a URL. If it is nil, objectstore.Open is used.
+	// OpenStore returns the store of the backup archive at a URL. If it is nil, the function OpenStore is used.
 	OpenStore func(url string) (objectstore.Store, error)
 	// PeerListener accepts connections from other nodes. It is nil if there are no peers, or if the listener is opened
 	// from the Cluster configuration.

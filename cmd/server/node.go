@@ -39,7 +39,6 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
-	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -108,7 +107,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		cfg.Disk = vfs.OS{}
 	}
 	if cfg.OpenStore == nil {
-		cfg.OpenStore = objectstore.Open
+		cfg.OpenStore = OpenStore
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = clock.System()

@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/shard/storage/archive"
-	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
 // archiveURLHelp describes the argument of the commands that read an archive.
@@ -37,7 +37,7 @@ func (r *importRun) openArchive(url string) (h *restore.History, _ error) {
 		}
 		location = absPath(url)
 	}
-	store, err := objectstore.Open(location)
+	store, err := server.OpenStore(location)
 	if err == nil {
 		err = r.showSteps("Opening the archive", func(progressFunc) (err error) {
 			h, err = restore.Open(r.ctx, store)

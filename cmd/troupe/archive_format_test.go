@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
-	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
 // archiveV1 is an archive in format version 1. Every later release must read it, so never change or regenerate it. For
@@ -47,7 +47,7 @@ var archiveV1Values = [][2]string{
 
 func TestRestoreArchiveV1(t *testing.T) {
 	expectText(t, "All restore points are intact", "backup", "verify", archiveV1)
-	store, err := objectstore.Open(absPath(archiveV1))
+	store, err := server.OpenStore(absPath(archiveV1))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
-	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
 // testNode is a node in this process, with a connection to it.
@@ -52,7 +51,7 @@ func (n *testNode) restore(want string, args ...string) {
 // awaitPoint returns the time of a restore point that has all writes so far.
 func (n *testNode) awaitPoint(dir string) string {
 	n.t.Helper()
-	store, err := objectstore.Open(dir)
+	store, err := server.OpenStore(dir)
 	for began := time.Now(); err == nil && time.Since(began) < testTimeout; time.Sleep(10 * time.Millisecond) {
 		// An idle node takes points less often.
 		n.expect("1", "EVAL", "redis.call('SET', KEYS[1], 1) return redis.call('DEL', KEYS[1])", "1", "busy")

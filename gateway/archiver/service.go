@@ -32,7 +32,7 @@ type Options struct {
 	Log    *changelog.Log
 	// ClusterName is the value of --cluster.
 	ClusterName string
-	// OpenStore returns the store at a URL; see objectstore.Open.
+	// OpenStore returns the store at a URL; see location.Parse.
 	OpenStore func(url string) (objectstore.Store, error)
 	// Fenced reports whether the node has no lease.
 	Fenced func() bool

@@ -4,16 +4,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/shard/storage/archive"
-	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/objectstore/s3test"
 )
 
 func TestBackupToS3(t *testing.T) {
 	const url = "s3://" + s3test.Bucket + "/shop"
 	s3test.Serve(t, s3test.Handler(t))
-	store, err := objectstore.Open(url)
+	store, err := server.OpenStore(url)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 // dir is a Store in a directory, which several machines may share. Its file system must support hard links.
 type dir struct {
 	root    string
-	running limiter
+	running Limiter
 	sweep   sync.Once
 }
 
@@ -29,8 +29,9 @@ const (
 	dirMode, fileMode = 0o750, 0o640
 )
 
-func newDir(root string) *dir {
-	return &dir{root: filepath.Clean(root), running: make(limiter, maxRunning)}
+// NewDir returns the store in the directory root, which need not exist. It does not access the file system.
+func NewDir(root string) Store {
+	return &dir{root: filepath.Clean(root), running: make(Limiter, MaxRunning)}
 }
 
 func (d *dir) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
@@ -105,7 +106,7 @@ func isTempName(name string) bool { return strings.Trim(name, "0123456789") == "
 
 // Get implements Store.
 func (d *dir) Get(ctx context.Context, name string) ([]byte, error) {
-	return interruptibly(ctx, d.running, func() ([]byte, error) {
+	return Interruptibly(ctx, d.running, func() ([]byte, error) {
 		f, err := os.Open(d.path(name))
 		if err != nil {
 			return nil, err
@@ -126,7 +127,7 @@ func (d *dir) Get(ctx context.Context, name string) ([]byte, error) {
 
 // List implements Store. It leaves out what the store or its file system keeps in the root for its own purposes.
 func (d *dir) List(ctx context.Context, name string) ([]string, error) {
-	return interruptibly(ctx, d.running, func() (names []string, _ error) {
+	return Interruptibly(ctx, d.running, func() (names []string, _ error) {
 		entries, err := os.ReadDir(d.path(name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err

@@ -9,11 +9,7 @@ import (
 )
 
 func TestDirectory(t *testing.T) {
-	store, err := objectstore.Open(filepath.Join(t.TempDir(), "missing", "archive"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	objectstoretest.CheckContract(t, store)
+	objectstoretest.CheckContract(t, objectstore.NewDir(filepath.Join(t.TempDir(), "missing", "archive")))
 }
 
 func TestMemory(t *testing.T) { objectstoretest.CheckContract(t, &objectstoretest.Memory{}) }

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// maxRunning limits a store's operations in progress, and with them the threads and the memory that a file system or a
+// MaxRunning limits a store's operations in progress, and with them the threads and the memory that a file system or a
 // server can tie up when it hangs.
-const maxRunning = 32
+const MaxRunning = 32
 
-// limiter has a value for each operation in progress. Its capacity is maxRunning.
-type limiter chan struct{}
+// Limiter has a value for each operation in progress. Its capacity is MaxRunning.
+type Limiter chan struct{}
 
-// interruptibly runs f on another goroutine and abandons it when ctx is done, because a call to a network file system
+// Interruptibly runs f on another goroutine and abandons it when ctx is done, because a call to a network file system
 // can block indefinitely.
-func interruptibly[T any](ctx context.Context, running limiter, f func() (T, error)) (zero T, _ error) {
+func Interruptibly[T any](ctx context.Context, running Limiter, f func() (T, error)) (zero T, _ error) {
 	select {
 	case running <- struct{}{}:
 	case <-ctx.Done():
@@ -39,9 +39,9 @@ func interruptibly[T any](ctx context.Context, running limiter, f func() (T, err
 // changeGrace is how long a change that has started may still take once its context is done.
 const changeGrace = 3 * time.Second
 
-// changeInterruptibly is like interruptibly, but gives f changeGrace to finish. Unless the file system hangs, a
+// changeInterruptibly is like Interruptibly, but gives f changeGrace to finish. Unless the file system hangs, a
 // directory therefore does not change after the node that uses it has stopped.
-func changeInterruptibly(ctx context.Context, running limiter, f func() error) error {
+func changeInterruptibly(ctx context.Context, running Limiter, f func() error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -55,6 +55,6 @@ func changeInterruptibly(ctx context.Context, running limiter, f func() error) e
 		}
 	})
 	defer stop()
-	_, err := interruptibly(delayed, running, func() (struct{}, error) { return struct{}{}, f() })
+	_, err := Interruptibly(delayed, running, func() (struct{}, error) { return struct{}{}, f() })
 	return err
 }

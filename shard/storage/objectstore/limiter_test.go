@@ -22,7 +22,7 @@ func TestCancelledChange(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				finished := make(chan struct{})
-				err := changeInterruptibly(ctx, make(limiter, 1), func() error {
+				err := changeInterruptibly(ctx, make(Limiter, 1), func() error {
 					defer close(finished)
 					cancel()
 					time.Sleep(tc.duration)

@@ -4,8 +4,6 @@ package objectstore
 import (
 	"context"
 	"fmt"
-
-	"github.com/troupedb/troupe/shard/storage/objectstore/location"
 )
 
 // Store is a set of named objects. A name consists of parts that are separated by slashes, and all parts but the last
@@ -30,16 +28,3 @@ const MaxObjectBytes = 17 << 20
 
 // ErrTooLarge means that an object has more than MaxObjectBytes.
 var ErrTooLarge = fmt.Errorf("object is larger than %d MiB", MaxObjectBytes>>20)
-
-// Open returns the store at a URL; see location.Parse for its syntax and the errors. Open is cheap, and accesses
-// neither the store nor its credentials. An S3 store reads the AWS_* environment variables when it is first used.
-func Open(url string) (Store, error) {
-	l, err := location.Parse(url)
-	switch {
-	case err != nil:
-		return nil, err
-	case l.Bucket != "":
-		return &bucket{name: l.Bucket, prefix: l.Prefix, running: make(limiter, maxRunning)}, nil
-	}
-	return newDir(l.Dir), nil
-}

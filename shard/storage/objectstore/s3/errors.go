@@ -1,4 +1,4 @@
-package objectstore
+package s3
 
 import (
 	"crypto/tls"
@@ -9,6 +9,7 @@ import (
 	"regexp"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
 // isTransient reports whether an attempt that has failed with err may succeed if it is repeated at once.
@@ -31,7 +32,7 @@ func isTransient(err error) bool {
 
 // isResult reports whether err is one of the errors that the methods of bucket return deliberately.
 func isResult(err error) bool {
-	return err == fs.ErrNotExist || err == ErrTooLarge || err == errTooManyNames
+	return err == fs.ErrNotExist || err == objectstore.ErrTooLarge || err == errTooManyNames
 }
 
 // explain turns the error of an attempt into one that says what to do. It does not wrap err, because a missing file of

@@ -1,4 +1,4 @@
-package objectstore
+package s3
 
 import (
 	"cmp"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
 // newClient returns an S3 client that is configured by the environment variables of the AWS SDKs. It does not use the
@@ -52,7 +53,7 @@ func newTransport() (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport.MaxIdleConnsPerHost = maxRunning
+	transport.MaxIdleConnsPerHost = objectstore.MaxRunning
 	transport.Proxy = func(r *http.Request) (*url.URL, error) {
 		if ip, err := netip.ParseAddr(r.URL.Hostname()); err == nil && ip.IsLinkLocalUnicast() {
 			return nil, nil // A proxy would reach the metadata service of its own machine.

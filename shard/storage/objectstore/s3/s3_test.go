@@ -1,4 +1,4 @@
-package objectstore_test
+package s3_test
 
 import (
 	"context"
@@ -19,7 +19,9 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/storage/objectstore"
+	"github.com/troupedb/troupe/shard/storage/objectstore/location"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
+	"github.com/troupedb/troupe/shard/storage/objectstore/s3"
 	"github.com/troupedb/troupe/shard/storage/objectstore/s3test"
 )
 
@@ -32,9 +34,9 @@ func must(t *testing.T, err error) {
 
 func openS3(t *testing.T, prefix string) objectstore.Store {
 	t.Helper()
-	store, err := objectstore.Open("s3://" + s3test.Bucket + prefix)
+	l, err := location.Parse("s3://" + s3test.Bucket + prefix)
 	must(t, err)
-	return store
+	return s3.New(l.Bucket, l.Prefix)
 }
 
 func writeFile(t *testing.T, text string) (path string) {

@@ -1,4 +1,5 @@
-package objectstore
+// Package s3 stores objects in Amazon S3 or a compatible server.
+package s3
 
 import (
 	"bytes"
@@ -17,15 +18,23 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
-// bucket is a Store in a bucket of Amazon S3 or of a compatible server, which must support conditional writes.
+// bucket is an objectstore.Store in a bucket of Amazon S3 or of a compatible server, which must support conditional
+// writes.
 type bucket struct {
 	name, prefix string
-	running      limiter
+	running      objectstore.Limiter
 
 	mu     sync.Mutex
 	client *minio.Core // nil until the first operation
+}
+
+// New returns the store in the bucket with the given name. prefix is empty or ends in a slash. The store reads the
+// AWS_* environment variables when it is first used.
+func New(name, prefix string) objectstore.Store {
+	return &bucket{name: name, prefix: prefix, running: make(objectstore.Limiter, objectstore.MaxRunning)}
 }
 
 const (
@@ -55,7 +64,7 @@ func (b *bucket) connect() (_ *minio.Core, err error) {
 // retry by itself, because it would cover neither a conflict nor a response that breaks off.
 func request[T any](ctx context.Context, b *bucket, attempt func(*minio.Core) (T, error)) (T, error) {
 	// The client can block regardless of ctx while another request is fetching credentials.
-	return interruptibly(ctx, b.running, func() (zero T, _ error) {
+	return objectstore.Interruptibly(ctx, b.running, func() (zero T, _ error) {
 		client, err := b.connect()
 		if err != nil {
 			return zero, err
@@ -79,8 +88,8 @@ func request[T any](ctx context.Context, b *bucket, attempt func(*minio.Core) (T
 	})
 }
 
-// Create implements Store. An attempt whose response was lost may have stored the object, so that the next attempt
-// finds the name taken. Create recognizes its own object by writerHeader, and then succeeds.
+// Create implements objectstore.Store. An attempt whose response was lost may have stored the object, so that the next
+// attempt finds the name taken. Create recognizes its own object by writerHeader, and then succeeds.
 func (b *bucket) Create(ctx context.Context, name string, data []byte) error {
 	key, writer, sum := b.prefix+name, rand.Text(), md5.Sum(data)
 	// The signature covers Content-MD5, so a second hash of the data would only cost time.
@@ -101,7 +110,7 @@ func (b *bucket) Create(ctx context.Context, name string, data []byte) error {
 	return err
 }
 
-// Get implements Store.
+// Get implements objectstore.Store.
 func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 	return request(ctx, b, func(client *minio.Core) ([]byte, error) {
 		body, info, _, err := client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
@@ -112,20 +121,20 @@ func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 			return nil, err
 		}
 		defer body.Close()
-		if info.Size > MaxObjectBytes {
-			return nil, ErrTooLarge
+		if info.Size > objectstore.MaxObjectBytes {
+			return nil, objectstore.ErrTooLarge
 		}
 		// The size is -1 if a proxy has removed it. The buffer does not grow while it has room for MinRead bytes.
 		data := bytes.NewBuffer(make([]byte, 0, max(info.Size, 0)+bytes.MinRead))
-		_, err = data.ReadFrom(io.LimitReader(body, MaxObjectBytes+1))
-		if data.Len() > MaxObjectBytes {
-			return nil, ErrTooLarge
+		_, err = data.ReadFrom(io.LimitReader(body, objectstore.MaxObjectBytes+1))
+		if data.Len() > objectstore.MaxObjectBytes {
+			return nil, objectstore.ErrTooLarge
 		}
 		return data.Bytes(), err
 	})
 }
 
-// List implements Store.
+// List implements objectstore.Store.
 func (b *bucket) List(ctx context.Context, dir string) ([]string, error) {
 	options := minio.ListObjectsOptions{Prefix: b.prefix + dir, FetchOwner: new(false)}
 	return request(ctx, b, func(client *minio.Core) (names []string, _ error) {
@@ -144,7 +153,7 @@ func (b *bucket) List(ctx context.Context, dir string) ([]string, error) {
 	})
 }
 
-// Delete implements Store.
+// Delete implements objectstore.Store.
 func (b *bucket) Delete(ctx context.Context, name string) error {
 	_, err := request(ctx, b, func(client *minio.Core) (struct{}, error) {
 		err := client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})

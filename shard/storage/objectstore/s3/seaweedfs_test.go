@@ -1,4 +1,4 @@
-package objectstore_test
+package s3_test
 
 import (
 	"bytes"
@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
+	"github.com/troupedb/troupe/shard/storage/objectstore/s3"
 	"github.com/troupedb/troupe/shard/storage/objectstore/s3test"
 )
 
@@ -50,9 +51,7 @@ func TestSeaweedFS(t *testing.T) {
 	}
 	objectstoretest.CheckContract(t, withoutEmptyDirectories{openS3(t, "/eu/shop")})
 
-	missing, err := objectstore.Open("s3://missing")
-	must(t, err)
-	expectFailure(t, missing, "it does not exist")
+	expectFailure(t, s3.New("missing", ""), "it does not exist")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "wrong")
 	expectFailure(t, openS3(t, ""), "the credentials are wrong")
 }
