@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  build-tags: [browser]
+  build-tags: [browser, rueidis]
 
 linters:
   default: none

@@ -1,3 +1,5 @@
+//go:build rueidis
+
 package server_test
 
 import (
