@@ -29,6 +29,8 @@ var (
 	outputDir = flag.String("out", os.TempDir(), "the `directory` in which each run gets a directory for its files")
 	hangAfter = flag.Duration("hang-after", 3*time.Minute, "the real time after which a run's goroutines are dumped")
 
+	onlyBeforeMerge = flag.Bool("before-merge", false, "run only the scenarios that .ci/run adds to the everyday ones")
+
 	child = flag.String("child", "", "internal: run one seed of the scenario or load with this `name` in this process")
 )
 
@@ -44,33 +46,50 @@ const maxReport = 3000
 // everyday lists the scenarios of a plain `go test`, which cover each kind of fault. The nightly tier runs them all.
 var everyday = []string{
 	// Crashes, stalls and partitions
-	"crashes", "coordinator-crashes", "staggered-crashes", "two-failures", "dead-candidate", "failovers-in-turn",
-	"stalls", "read-across-stall", "partitions", "one-way-node", "failed-link", "lost-quorum", "witness",
-	"replication-factor-3", "factor-1-in-memory", "lost-shards", "zone-outage", "any-two-failures",
-	"failures-while-linking", "failover-spreads", "parallel-repair", "spread-crashes", "blocked-port",
+	"crashes", "coordinator-crashes", "two-failures", "stalls", "partitions", "lost-quorum", "replication-factor-3",
 	// Transactions, pipelines, reads and expiry
-	"in-doubt", "lost-homes", "late-decisions", "late-writes", "pipelines", "strict-pipelines", "replica-reads",
-	"expiry-with-clock-skew", "replaced-functions", "repeated-changes", "crashed-lock-holder",
+	"in-doubt", "pipelines", "replica-reads", "expiry-with-clock-skew",
 	// Hot keys and blocked clients
-	"hot-calls-crashes", "hot-calls-resets", "hot-calls-moves", "hot-queues-partitions", "hot-queues-resets",
-	"late-calls", "late-pops", "waits-in-failover", "waits-on-hung-node", "waits-in-moves",
-	"waits-of-departed-clients", "grouped-resets", "dense-restarts", "gather-backups", "gather-by-policy",
+	"hot-calls-crashes", "waits-in-failover", "dense-restarts",
 	// Planned changes
-	"small-node", "drained-nodes-stop", "restart-in-place", "replaced-replicas",
-	"moves", "safe-shutdown", "staggered-shutdowns", "crashes-during-switchovers", "replaced-primaries",
-	"key-pattern-changes", "splits", "splits-and-crashes", "splits-in-doubt", "splits-and-blackouts",
+	"moves", "safe-shutdown", "splits-and-crashes",
 	// Disks and power failures
-	"disks", "bad-disk", "full-disks", "unsynced-crashes", "unsynced-blackouts", "partial-power-loss",
-	"power-loss-after-failovers", "power-loss-during-checkpoints", "restarts-during-checkpoints",
-	"checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory", "damage-and-power-loss",
+	"disks", "full-disks", "unsynced-blackouts",
 	// Slow disks and nodes
-	"slow-syncs", "hung-disk", "hung-disks", "starved-node",
+	"hung-disk", "starved-node",
 	// Backups
-	"backups-crashes", "backups-late-holds", "backups-splits-on-disk", "backups-blackouts", "standby-crashes",
+	"backups-crashes", "standby-crashes",
 }
 
-func TestEverydayScenariosExist(t *testing.T) {
-	for _, name := range everyday {
+// beforeMerge lists the further scenarios that .ci/run selects with -before-merge.
+var beforeMerge = []string{
+	// Crashes, stalls and partitions
+	"staggered-crashes", "dead-candidate", "failovers-in-turn", "read-across-stall", "one-way-node", "failed-link",
+	"witness", "factor-1-in-memory", "lost-shards", "zone-outage", "any-two-failures", "failures-while-linking",
+	"failover-spreads", "parallel-repair", "spread-crashes", "blocked-port",
+	// Transactions, pipelines, reads and expiry
+	"lost-homes", "late-decisions", "late-writes", "strict-pipelines", "replaced-functions", "repeated-changes",
+	"crashed-lock-holder",
+	// Hot keys and blocked clients
+	"hot-calls-resets", "hot-calls-moves", "hot-queues-partitions", "hot-queues-resets", "late-calls", "late-pops",
+	"waits-on-hung-node", "waits-in-moves", "waits-of-departed-clients", "grouped-resets", "gather-backups",
+	"gather-by-policy",
+	// Planned changes
+	"small-node", "drained-nodes-stop", "restart-in-place", "replaced-replicas", "staggered-shutdowns",
+	"crashes-during-switchovers", "replaced-primaries", "key-pattern-changes", "splits", "splits-in-doubt",
+	"splits-and-blackouts",
+	// Disks and power failures
+	"bad-disk", "unsynced-crashes", "partial-power-loss", "power-loss-after-failovers", "power-loss-during-checkpoints",
+	"restarts-during-checkpoints", "checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory",
+	"damage-and-power-loss",
+	// Slow disks and nodes
+	"slow-syncs", "hung-disks",
+	// Backups
+	"backups-late-holds", "backups-splits-on-disk", "backups-blackouts",
+}
+
+func TestListedScenariosExist(t *testing.T) {
+	for _, name := range slices.Concat(everyday, beforeMerge) {
 		if !slices.ContainsFunc(sim.Scenarios, func(s *sim.Scenario) bool { return s.Name == name }) {
 			t.Errorf("there is no scenario %q", name)
 		}
@@ -81,8 +100,11 @@ func TestScenarios(t *testing.T) {
 	slowtest.Skip(t)
 	reaper.Start()
 	for _, s := range sim.Scenarios {
+		if *onlyBeforeMerge && !slices.Contains(beforeMerge, s.Name) {
+			continue
+		}
 		t.Run(s.Name, func(t *testing.T) {
-			if !slices.Contains(everyday, s.Name) {
+			if !*onlyBeforeMerge && !slices.Contains(everyday, s.Name) {
 				slowtest.Nightly(t)
 			}
 			runSeeds(t, s.Name)
