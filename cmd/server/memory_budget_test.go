@@ -189,7 +189,10 @@ func TestFullNodeRefusesHugeReplies(t *testing.T) {
 		t.Errorf("a huge request: got %.100s", got)
 	}
 	expectLongReply(t, c, 1e7, "LPOP", "{a}list", "1")
-	expectLongReply(t, c, 1e7, "XAUTOCLAIM", "{a}stream", "g", "d", "0", "0")
+	c.SendArgs("XAUTOCLAIM", "{a}stream", "g", "d", "0", "0")
+	if n := len(c.Read()); n < 1e7 || n > engine.MinMessageBytes {
+		t.Errorf("XAUTOCLAIM returned %d bytes, want only the entries for which there is room", n)
+	}
 	for _, c := range clients {
 		c.Expect("CONFIG SET proto-max-reply-len 50mb", "+OK")
 	}
@@ -216,7 +219,7 @@ func TestCoordinatorLimitsRepliesOfAllNodes(t *testing.T) {
 	c.Expect("MGET"+strings.Repeat(a, 60)+b, "-"+string(reply.ErrTooLarge)) // This response is not even received.
 	c.Expect("SETRANGE"+a+"s 60000000 x", ":60000001")
 	c.Expect("GET"+a+"s",
-		"-OOM the command was executed, but this node has no memory for its reply (proto-max-reply-len)")
+		"-UNKNOWN The command was executed, but this node has no memory for its reply (proto-max-reply-len)")
 	expectLongReply(t, c, 3e7, strings.Fields("MGET"+strings.Repeat(a+b, 15))...)
 }
 

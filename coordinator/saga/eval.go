@@ -160,7 +160,8 @@ func (t *Tx) runScript(request script.Request) {
 	}
 }
 
-// retainedLimit returns script.Request.RetainedLimit. It is small, because variables take their memory for good.
+// retainedLimit returns how many bytes the variables of function libraries may keep between calls, or 0 if maxmemory is
+// not set. They get only a part of the allowance, because their memory is not released when a call ends.
 func (t *Tx) retainedLimit() int {
 	if limit := t.nodeMemory().Limit(); limit > 0 {
 		return int(engine.CallAllowance(limit) / 4)

@@ -57,7 +57,7 @@ func (r *run) accountForOutput() {
 	if len(r.call.Queue) > 0 {
 		size += len(r.out.Buf)
 	}
-	r.tx.memory.output.Resize(node, size) // Only the reply limit refuses output, so that any one value can be read.
+	r.tx.memory.output.Resize(node, size) // The result is ignored, because Tx.LimitReply bounds the output.
 	node.ShareWithReply(&r.out)
 }
 

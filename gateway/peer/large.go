@@ -93,8 +93,9 @@ type hugeResponse struct {
 	refusal  *frame // replaces that frame
 }
 
-// errReplyDropped replaces the reply to a forwarded command.
-const errReplyDropped = "-OOM the command was executed, but this node has no memory for its reply " +
+// errReplyDropped replaces the reply to a forwarded command. Its code is not OOM, because clients take that to mean
+// that nothing was done, and would repeat a write.
+const errReplyDropped = "-UNKNOWN The command was executed, but this node has no memory for its reply " +
 	"(proto-max-reply-len)\r\n"
 
 // admit reports whether to receive a frame with a body of size bytes that begins with prefix. If not, skip handles it.
@@ -128,7 +129,8 @@ func (h *hugeResponse) admit(n *Network, prefix []byte, size int) bool {
 // frame's replacement to handle.
 func (h *hugeResponse) skip(in []byte, handle func(*frame) error) (consumed int, err error) {
 	consumed = min(h.unwanted, len(in))
-	if h.unwanted -= consumed; h.unwanted == 0 {
+	h.unwanted -= consumed
+	if h.unwanted == 0 {
 		err = handle(h.refusal)
 		h.refusal = nil
 	}

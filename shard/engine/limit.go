@@ -94,7 +94,7 @@ func (e *Engine) runStandalone(r *Request) {
 
 // ReplyFits reports whether the reply that write produces is within the size limit, and replies with an error if it is
 // not. A write command whose reply can repeat a value, or returns parts of a key for which ExceedsReplyRoom is true,
-// must call ReplyFits before changing anything.
+// must call ReplyFits or MayReturn before changing anything.
 func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 	start := len(c.Out.Buf)
 	if c.Out.Limited() {

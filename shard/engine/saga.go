@@ -195,8 +195,8 @@ type SagaResponse struct {
 	Key   []byte
 }
 
-// Clone returns a copy that stays valid when the memory of r is reused. An Out for which bulk.IsHuge is true is never
-// reused or modified, so it is shared.
+// Clone returns a copy that stays valid when the memory of r is reused. A huge r.Out (see bulk.IsHuge) is shared
+// instead of copied, which is safe because such a buffer is never reused or modified.
 func (r *SagaResponse) Clone() *SagaResponse {
 	clone := *r
 	clone.Out, clone.Ends, clone.Key = bulk.Adopt(nil, r.Out), slices.Clone(r.Ends), slices.Clone(r.Key)

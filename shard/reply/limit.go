@@ -58,8 +58,8 @@ const scalarSize = 48
 // BulkOverhead estimates the bytes that the encoding adds to the contents of a bulk string.
 const BulkOverhead = 12
 
-// Limit bounds further output to n bytes plus one value of any size. The extra value ensures that every stored value
-// can be read regardless of the limit. If n is 0, there is no limit.
+// Limit bounds further output to n bytes plus one value of any size. The extra value lets a client read a stored value
+// that exceeds the limit, unless Cap forbids it. If n is 0, there is no limit.
 func (w *Writer) Limit(n int) {
 	w.Budget = Budget{}
 	if n > 0 {
@@ -67,7 +67,8 @@ func (w *Writer) Limit(n int) {
 	}
 }
 
-// Cap lowers the limit, if there is one, so that at most n more bytes fit, including the extra value.
+// Cap lowers the limit, if there is one, so that at most n more bytes fit. That includes the one extra
+// value that Limit allows.
 func (w *Writer) Cap(n int) {
 	w.Tighten(n)
 	if w.ceiling-len(w.Buf) > n {
@@ -75,7 +76,8 @@ func (w *Writer) Cap(n int) {
 	}
 }
 
-// Tighten lowers the limit, if there is one, so that at most n more bytes fit, apart from the extra value.
+// Tighten lowers the limit, if there is one, so that at most n more bytes fit. Unlike Cap, it still admits
+// the one extra value that Limit allows.
 func (w *Writer) Tighten(n int) {
 	if w.end-len(w.Buf) > n {
 		w.end = len(w.Buf) + n

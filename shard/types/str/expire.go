@@ -125,5 +125,6 @@ func writeString(c *engine.Ctx, r data.Ref) {
 	c.Out.Bulk(c.StringBytes(r, &scratch))
 }
 
-// mayReturn is engine.Ctx.MayReturn for the string in record r, which may be 0.
+// mayReturn reports whether the node has the memory to reply with the string in record r, and writes an error if it
+// does not. r is 0 for a missing key.
 func mayReturn(c *engine.Ctx, r data.Ref) bool { return r == 0 || c.MayReturn(len(c.KS.Arena.Val(r))) }
