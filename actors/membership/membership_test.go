@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,11 +24,19 @@ const testTimeout = 20 * time.Second // generous limit for events that take a se
 
 func id(c string) string { return strings.Repeat(c, hexIDLength)[:hexIDLength] }
 
+const portRanges = 300
+
+// Port ranges are tried in turn, so that parallel tests do not get the same one.
+var (
+	firstPortRange  = rand.IntN(portRanges)
+	portRangesTried atomic.Int32
+)
+
 // freeBasePort returns the start of a port range whose first eight ports are free.
 func freeBasePort(t *testing.T) int {
 	t.Helper()
 	for range 100 {
-		base := 12000 + rand.IntN(300)*64
+		base := 12000 + (firstPortRange+int(portRangesTried.Add(1)))%portRanges*64
 		var held []net.Listener
 		for port := base; port < base+8; port++ {
 			if l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port)); err == nil {

@@ -22,6 +22,7 @@ func TestMain(m *testing.M) {
 	base, err := strconv.Atoi(os.Getenv("MEMBERSHIP_TEST_BASE"))
 	if err != nil {
 		reaper.Start()
+		slowtest.RaiseParallelism(6) // The tests mostly wait for gossip.
 		os.Exit(m.Run())
 	}
 	c := Config{

@@ -18,6 +18,11 @@ const (
 	targetEnv = "TROUPE_TARGET"
 )
 
+func TestMain(m *testing.M) {
+	slowtest.RaiseParallelism(configurations[0].servers)
+	m.Run()
+}
+
 // A configuration specifies how to start both servers and which case groups to run on them.
 type configuration struct {
 	name      string
@@ -86,6 +91,9 @@ func TestTargetEqualsGolden(t *testing.T) {
 	if *rewrite {
 		t.Skip("skipped with -rewrite")
 	}
+	if os.Getenv(targetEnv) == "" {
+		t.Parallel()
+	}
 	for _, c := range configurations {
 		t.Run(c.name, func(t *testing.T) {
 			if os.Getenv(targetEnv) != "" && c.name != configurations[0].name {
@@ -106,6 +114,7 @@ func TestTargetWithDelayedCommit(t *testing.T) {
 	c := configurations[0]
 	c.troupe.Env = append([]string{"TROUPE_TEST_LOG_DELAY=50ms"}, c.troupe.Env...)
 	c.includes = func(group string) bool { return group == "list" || group == "pubsub" }
+	t.Parallel() // The cases mostly wait for the delay.
 	Run(t, c.targets(t, c.servers), c.files(t))
 }
 

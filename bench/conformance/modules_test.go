@@ -35,7 +35,10 @@ func TestTargetEqualsModulesGolden(t *testing.T) {
 		Run(t, NewPool(target.Start(t, target.Options{Args: args, Shadows: true}).Addr), moduleFiles(t))
 	})
 	t.Run("three nodes", func(t *testing.T) {
-		nodes, _ := startNodes(t, make([]string, 3), moduleArgs...)
+		nodes, clients := startNodes(t, make([]string, 3), moduleArgs...)
+		for _, c := range clients {
+			c.Close() // Each case would otherwise wait for this connection to close.
+		}
 		Run(t, NewPool(nodes[1].Addr), moduleFiles(t))
 	})
 }

@@ -54,6 +54,7 @@ func TestAbandonedWriteIsNotDelivered(t *testing.T) {
 // still fail and the peer must be redialed.
 func TestPartitionBetweenTwoNodes(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for name, arrives := range map[string]bool{"before the request": false, "before the reply": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
