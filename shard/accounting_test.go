@@ -116,7 +116,7 @@ var shapes = []shape{
 // point, the process must have allocated about maxmemory. Deleting the keys must immediately allow writes again and
 // return the accounting to its baseline.
 func TestAccountingMatchesAllocations(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	for _, s := range shapes {
 		for range *accountingRounds {
 			size := s.minSize + rand.IntN(s.maxSize-s.minSize+1)

@@ -66,7 +66,7 @@ func (m *shardFixture) drain() {
 // TestSnapshotExcludesUncommittedChanges verifies that the changes of running sagas are not copied, because a later
 // rollback would never reach the copy.
 func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	running := 0
 	for seed := range uint64(30) {
 		m := newShardFixture(t, seed)
@@ -100,7 +100,7 @@ func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 // TestLogContinuesFromSnapshot verifies that once a scan has nothing left to send, subsequent log records can be
 // applied to the scan's copy.
 func TestLogContinuesFromSnapshot(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	running := 0
 	for seed := range uint64(20) {
 		log := changelog.New()

@@ -61,7 +61,7 @@ func (m *shardFixture) prepare(id engine.SagaID, generator func() []string) []en
 // saga. The shard must end up as if its process had never died. No shard moves here: the test uses the fixture only for
 // its source engine and its random commands.
 func TestRestorePreparedSaga(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	for seed := range uint64(10) {
 		m := newShardFixture(t, seed, func(o *engine.Options) {
 			o.Changelog, o.Closed = changelog.New().Shard(0), true

@@ -108,6 +108,7 @@ func TestTargetEqualsGolden(t *testing.T) {
 // TestTargetWithDelayedCommit checks that replies are unchanged when the log commits each change after a delay. Set
 // TROUPE_TEST_LOG_DELAY=50ms to run all tests with this delay.
 func TestTargetWithDelayedCommit(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	if *rewrite || os.Getenv(targetEnv) != "" {
 		t.Skip("this test starts its own target")
 	}
@@ -122,6 +123,7 @@ func TestTargetWithDelayedCommit(t *testing.T) {
 // a few elements at a time, as they do on large collections. Its nodes have one event loop, so that these cases also
 // run with all connections on the same loop.
 func TestTargetWithSlicedExecution(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	if *rewrite || os.Getenv(targetEnv) != "" {
 		t.Skip("this test starts its own target")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // revealingHarness wraps a case's code. Unlike luaHarness, it also reports the addresses of objects, which Redis does
@@ -45,6 +46,7 @@ var interpreterProbes = []string{
 // TestLuaResultsAreTheSameEverywhere runs random Lua code on both nodes of a cluster, with EVAL and with FCALL, before
 // and after a restart, and in both directions. All replies to a case must be identical.
 func TestLuaResultsAreTheSameEverywhere(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	const casesPerLibrary = 100
 	dirs := []string{t.TempDir(), t.TempDir()}
 	nodes, clients := startNodes(t, dirs)

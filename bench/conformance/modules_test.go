@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // modulesTestdata holds the cases that are recorded from a redis-server with modules.
@@ -28,13 +29,16 @@ func TestTargetEqualsModulesGolden(t *testing.T) {
 		t.Skip("skipped with -rewrite")
 	}
 	t.Run("one node", func(t *testing.T) {
+		slowtest.Everyday(t)
 		Run(t, NewPool(target.Start(t, target.Options{Args: moduleArgs, Shadows: true}).Addr), moduleFiles(t))
 	})
 	t.Run("paged documents", func(t *testing.T) {
+		slowtest.BeforeMerge(t)
 		args := append([]string{"--json-max-packed-bytes", "32"}, moduleArgs...)
 		Run(t, NewPool(target.Start(t, target.Options{Args: args, Shadows: true}).Addr), moduleFiles(t))
 	})
 	t.Run("three nodes", func(t *testing.T) {
+		slowtest.BeforeMerge(t)
 		nodes, clients := startNodes(t, make([]string, 3), moduleArgs...)
 		for _, c := range clients {
 			c.Close() // Each case would otherwise wait for this connection to close.

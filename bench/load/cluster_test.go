@@ -99,7 +99,7 @@ func TestReplicatedPeer(t *testing.T) {
 
 // With a standalone target and a Redis Cluster peer, only the peer gets hash tags.
 func TestClusterPeerWithStandaloneTarget(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	server := liveTarget(t)
 	cfg := tinyConfig(server.Addr)
 	cfg.Workloads, cfg.Pipelines, cfg.Rounds = []string{"SET", "MGET", "EXEC"}, []int{2}, 1
@@ -123,7 +123,7 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 
 // When Redis Cluster rejects the load, the error names the flag that fixes it.
 func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	c := liveCluster(t)
 	for want, change := range map[string]func(*Config){
 		"this server requires --slot-aware": func(c *Config) { c.Workloads = []string{"SET"} },
@@ -146,7 +146,7 @@ func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
 }
 
 func TestWatchCluster(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	c := liveCluster(t)
 	cfg := tinyClusterConfig(c)
 	cfg.SlotAware, cfg.HashTags = true, true

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // cliCommand returns a troupe CLI command that connects to the node.
@@ -21,6 +22,7 @@ func (n *node) cliCommand(args ...string) *exec.Cmd {
 // TestBackup checks that an RDB file that is saved under write load is point-in-time consistent. Both redis-server and
 // an empty cluster of a different size must be able to load it.
 func TestBackup(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	c, chain, dir := startReplicated(t, 3), &causalChain{t: t}, t.TempDir()
 	run := func(n *node, command, name, want string, succeeds bool) {

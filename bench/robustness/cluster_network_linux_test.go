@@ -19,6 +19,7 @@ import (
 // TestClusterQuickStart follows the quick start: it runs troupe three times without flags, adds a fourth node and
 // drains one, and clients must see no errors. It runs in a network namespace because it uses the default ports.
 func TestClusterQuickStart(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	isChild, skipReason := runInNetworkNamespace(t)
 	if skipReason != "" {
 		t.Skip("needs a network namespace:", skipReason)

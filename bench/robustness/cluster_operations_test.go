@@ -32,6 +32,7 @@ func (n *node) expectCLI(args string, wantCode int, want string) {
 
 // A shrink changes nothing if the data would not fit on the remaining nodes, and succeeds once it does.
 func TestShrinkChecksMemory(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	c := startCluster(t, 3, "--maxmemory", "8mb", "--shards", "6")
 	first := c.nodes[0]

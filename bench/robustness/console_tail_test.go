@@ -118,6 +118,7 @@ func liveToken(t *testing.T, base, user, password string) string {
 // TestLiveViewPermissions checks that a live view shows the traffic of another node, but nothing that its user may not
 // read, and that it ends when the user loses access.
 func TestLiveViewPermissions(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.pass = "s3cret"

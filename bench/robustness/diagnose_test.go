@@ -99,6 +99,7 @@ func (d diagnosis) expectText(t *testing.T, name string, texts ...string) {
 // TestDiagnoseOmitsSecrets puts the word "canary" wherever a node keeps secrets or data, and searches the archive for
 // it. It connects with TLS as a named user.
 func TestDiagnoseOmitsSecrets(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	const secret, password = "canary-of-the-cluster-secret", "canary-of-requirepass"
 	root, tlsPort := t.TempDir(), fmt.Sprint(freePorts(t, 1)[0])
@@ -189,6 +190,7 @@ func plantCanaries(n *node) {
 }
 
 func TestDiagnosePermissions(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	c := startCluster(t, 2, "--shards", "2")
 	as := func(rules string) []string {

@@ -26,9 +26,10 @@
 // The tests that kill, pause or isolate nodes under load use the workloads and the checker of package history. They
 // save a history that has an anomaly in a temporary file.
 //
-// A plain go test runs a short version of each test, except for those that call slowtest.Nightly. The tests of the
-// console also need the browser build tag, because compiling the library that drives Chromium takes over a minute of
-// CPU time. Randomized tests print their seed and accept it through -seed. For longer runs, use:
+// A plain go test runs a short version of each test, except for those that call slowtest.BeforeMerge or
+// slowtest.Nightly. The tests of the console also need the browser build tag, because compiling the library that drives
+// Chromium takes over a minute of CPU time. Randomized tests print their seed and accept it through -seed. For longer
+// runs, use:
 //
 //	go test ./bench/robustness -run Linearizable -histories 500 -seed 1 -timeout 1h
 //	go test ./bench/robustness -run 'WatchAcrossShards|BlockingMatchesRedis' -scripts 5000 -seed 1 -timeout 1h

@@ -55,6 +55,7 @@ func TestMigrationWithoutPSYNC(t *testing.T) {
 }
 
 func TestImportFollowsNotifications(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	node, _ := startNodeWithData(t)
 	source := startRedis(t, "--rename-command", "PSYNC", "", "--rename-command", "SYNC", "",
@@ -85,6 +86,7 @@ func TestImportFollowsNotifications(t *testing.T) {
 
 // TestSwitchRepairsUnnotifiedChanges makes every kind of change that the import does not hear of.
 func TestSwitchRepairsUnnotifiedChanges(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	node, _ := startNodeWithData(t)
 	source := startRedis(t).Addr
@@ -116,6 +118,7 @@ func TestSwitchRepairsUnnotifiedChanges(t *testing.T) {
 
 // The cluster may have the only copy of the keys that the source has lost.
 func TestImportKeepsKeysThatTheSourceLoses(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	c := startWithDirs(t, 1)
 	c.expectedError = "import failed"

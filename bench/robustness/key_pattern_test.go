@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // documentedPatternChange returns the arguments of `troupe cluster` with which the guide adds a pattern to its keys.
@@ -42,6 +44,7 @@ func ageKeys(n *node) map[string]string {
 
 // TestKeyPatternForExistingKeys follows the guide, and makes the mistakes that an operator could make on the way.
 func TestKeyPatternForExistingKeys(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	n, add := startCluster(t, 3, "--shards", "6").nodes[0], documentedPatternChange(t)
 	remove := strings.Replace(add, " add ", " remove ", 1)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -113,6 +114,7 @@ func readModules(t *testing.T, addr string) map[string]string {
 
 // TestModuleTypesSurvive takes a value of each type through everything that copies or reloads it.
 func TestModuleTypesSurvive(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	archive := t.TempDir()
 	c := startWithDirs(t, 2, "--shards", "2", "--auto-split", "no", "--backup-url", archive,

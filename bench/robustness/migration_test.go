@@ -56,6 +56,7 @@ func withEachServer(t *testing.T, test func(t *testing.T, start startFunc)) {
 // them to a node by every supported method, and compares them through a client. The server and the node each use random
 // encoding limits.
 func TestMigration(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	withEachServer(t, func(t *testing.T, start startFunc) {
 		m := migration{T: t, dir: t.TempDir(), node: startNode(t).Addr}
 		m.source = start(t, "--dir", m.dir, "--repl-diskless-sync-delay", "0", "--appendfsync", "no").Addr

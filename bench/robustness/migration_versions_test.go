@@ -57,6 +57,7 @@ func TestListpackLayouts(t *testing.T) {
 // TestDownstreamTooOld uses each feature with new data while a server is following. A server that has the feature must
 // receive the data. For any other, both logs must show an error, and it must follow again once the key is gone.
 func TestDownstreamTooOld(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	for name, c := range map[string]struct {
 		feature
 		writes string

@@ -55,6 +55,7 @@ func startReplicated(t *testing.T, nodes int) *cluster {
 // TestFailoverKeepsAcknowledgedWrites kills and restarts nodes one at a time under load. The clients' history must
 // have no anomaly.
 func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	c := startPersistentReplicated(t, 3, 0)
 	seed := testSeed(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/slot"
@@ -34,6 +35,7 @@ func dialAndRun(t *testing.T, addr string, commands ...string) *client.Conn {
 
 // TestSplitKeepsClientState splits shards while clients of every node depend on keys in both halves.
 func TestSplitKeepsClientState(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	const keys = 2000
 	c := startCluster(t, 3, splitFlags...)

@@ -29,8 +29,6 @@ var (
 	outputDir = flag.String("out", os.TempDir(), "the `directory` in which each run gets a directory for its files")
 	hangAfter = flag.Duration("hang-after", 3*time.Minute, "the real time after which a run's goroutines are dumped")
 
-	onlyBeforeMerge = flag.Bool("before-merge", false, "run only the scenarios that .ci/run adds to the everyday ones")
-
 	child = flag.String("child", "", "internal: run one seed of the scenario or load with this `name` in this process")
 )
 
@@ -61,7 +59,7 @@ var everyday = []string{
 	"backups-crashes", "standby-crashes",
 }
 
-// beforeMerge lists the further scenarios that .ci/run selects with -before-merge.
+// beforeMerge lists the further scenarios that every change must pass.
 var beforeMerge = []string{
 	// Crashes, stalls and partitions
 	"staggered-crashes", "dead-candidate", "failovers-in-turn", "read-across-stall", "one-way-node", "failed-link",
@@ -88,6 +86,20 @@ var beforeMerge = []string{
 	"backups-late-holds", "backups-splits-on-disk", "backups-blackouts",
 }
 
+// everydayLoads lists the loads of a plain `go test`, which cover each placement. The others run before a merge.
+var everydayLoads = []string{
+	"incr", "tagged-multi", "tagged-jobs", "ordered-multi-3-nodes", "dense-sidekiq", "auto-bulk-producer",
+	"spread-script-computed", "spread-watch",
+}
+
+func TestListedLoadsExist(t *testing.T) {
+	for _, name := range everydayLoads {
+		if !slices.ContainsFunc(sim.Loads, func(l *sim.Load) bool { return l.Name == name }) {
+			t.Errorf("there is no load %q", name)
+		}
+	}
+}
+
 func TestListedScenariosExist(t *testing.T) {
 	for _, name := range slices.Concat(everyday, beforeMerge) {
 		if !slices.ContainsFunc(sim.Scenarios, func(s *sim.Scenario) bool { return s.Name == name }) {
@@ -100,11 +112,13 @@ func TestScenarios(t *testing.T) {
 	slowtest.Skip(t)
 	reaper.Start()
 	for _, s := range sim.Scenarios {
-		if *onlyBeforeMerge && !slices.Contains(beforeMerge, s.Name) {
-			continue
-		}
 		t.Run(s.Name, func(t *testing.T) {
-			if !*onlyBeforeMerge && !slices.Contains(everyday, s.Name) {
+			switch {
+			case slices.Contains(everyday, s.Name):
+				slowtest.Everyday(t)
+			case slices.Contains(beforeMerge, s.Name):
+				slowtest.BeforeMerge(t)
+			default:
 				slowtest.Nightly(t)
 			}
 			runSeeds(t, s.Name)
@@ -117,6 +131,11 @@ func TestLoads(t *testing.T) {
 	reaper.Start()
 	for _, l := range sim.Loads {
 		t.Run(l.Name, func(t *testing.T) {
+			if slices.Contains(everydayLoads, l.Name) {
+				slowtest.Everyday(t)
+			} else {
+				slowtest.BeforeMerge(t)
+			}
 			runSeeds(t, l.Name)
 		})
 	}

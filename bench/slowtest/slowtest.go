@@ -1,5 +1,6 @@
 // Package slowtest assigns tests to tiers. An unmarked test always runs, Skip leaves a test out of `go test -short`,
-// and Nightly also leaves it out of a plain `go test`. docs/CONTRIBUTING.md says when to run each tier.
+// BeforeMerge also leaves it out of a plain `go test`, and Nightly also leaves it out of .ci/run. docs/CONTRIBUTING.md
+// says when to run each tier.
 package slowtest
 
 import (
@@ -12,11 +13,12 @@ import (
 	"testing"
 )
 
-// These environment variables configure the nightly tier. They are not flags, because `go test` rejects a flag unless
-// every package defines it.
+// These environment variables configure the tiers. They are not flags, because `go test` rejects a flag unless every
+// package defines it.
 const (
-	nightlyEnv    = "TROUPE_TEST_NIGHTLY"
-	timeLimitsEnv = "TROUPE_TEST_TIME_LIMITS"
+	beforeMergeEnv = "TROUPE_TEST_BEFORE_MERGE"
+	nightlyEnv     = "TROUPE_TEST_NIGHTLY"
+	timeLimitsEnv  = "TROUPE_TEST_TIME_LIMITS"
 )
 
 // Skip skips the test under -short. Call it at the start of any test that takes a second or more, or that starts a
@@ -28,13 +30,42 @@ func Skip(t testing.TB) {
 	}
 }
 
+// BeforeMerge skips the test unless the nightly tier is running, or the -run flag has selected it. It is for slow tests
+// that every change must pass. Call it within the Test function and not in a helper, because .ci/before-merge searches
+// the source for the tests to select.
+func BeforeMerge(t testing.TB) {
+	t.Helper()
+	skipUnlessSelected(t, ".ci/before-merge")
+}
+
+// Everyday is Skip for a subtest whose siblings call BeforeMerge. It keeps .ci/before-merge, which selects whole tests,
+// from repeating the subtest.
+func Everyday(t testing.TB) {
+	t.Helper()
+	Skip(t)
+	skipBeforeMerge(t)
+}
+
 // Nightly skips the test unless the nightly tier is running, or the -run flag has selected it. It is for slow tests
 // that run third-party programs, or whose main behaviour the simulation or a faster test also covers.
 func Nightly(t testing.TB) {
 	t.Helper()
+	skipBeforeMerge(t)
+	skipUnlessSelected(t, "the nightly tier")
+}
+
+func skipBeforeMerge(t testing.TB) {
+	t.Helper()
+	if os.Getenv(beforeMergeEnv) != "" {
+		t.Skip("this test does not belong to .ci/before-merge")
+	}
+}
+
+func skipUnlessSelected(t testing.TB, tier string) {
+	t.Helper()
 	Skip(t)
 	if os.Getenv(nightlyEnv) == "" && flag.Lookup("test.run").Value.String() == "" {
-		t.Skipf("this test belongs to the nightly tier; select it with -run, or set %s=1", nightlyEnv)
+		t.Skipf("this test belongs to %s; select it with -run, or set %s=1", tier, nightlyEnv)
 	}
 }
 

@@ -86,7 +86,7 @@ func TestBlockedClientsSeeWrongTypeKeysWhenWoken(t *testing.T) {
 // Consumers of one group block on all nodes, for streams spread across all nodes. Each entry must be delivered exactly
 // once, and all consumers must get an error when the group is destroyed.
 func TestBlockedConsumersOnAllNodes(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()

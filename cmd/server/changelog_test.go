@@ -199,7 +199,7 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 // TestReplayingLogReproducesShards verifies that applying only the log records yields exact copies of the shards,
 // however the commands were routed.
 func TestReplayingLogReproducesShards(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	const shards = 6
 	nodes, clients := startStaticCluster(t, 2, shards, false, commitDelay(time.Millisecond))

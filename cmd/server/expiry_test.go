@@ -46,7 +46,7 @@ func TestRestoreOfExpiredValue(t *testing.T) {
 // TestReplicasFreeMemoryAfterFlush verifies that replicas release their memory after FLUSHALL, even if no further
 // writes arrive.
 func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	configs := bootstrapConfigs(t, 2)
 	for i := range configs {

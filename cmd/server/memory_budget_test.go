@@ -106,7 +106,7 @@ func startFullCluster(t *testing.T, script string) (clients []*servertest.Client
 }
 
 func TestWorkingMemoryIsLimited(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	clients := startFullCluster(t, `
 		for i = 1, 80 do call('SADD', '{a}set' .. i % 2, i .. s) end
 		for i = 1, 10 do call('SADD', '{a}small', i .. s) end
@@ -161,7 +161,7 @@ func TestGlobPredicatesAreLimited(t *testing.T) {
 
 // A reply for which a node has no room is refused, even if it is a single value or the data that a write would remove.
 func TestFullNodeRefusesHugeReplies(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	clients := startFullCluster(t, `
 		call('SETRANGE', '{a}string', 4e7, 'x') call('XGROUP', 'CREATE', '{a}stream', 'g', 0, 'MKSTREAM')
 		for i = 1, 4 do
@@ -209,7 +209,7 @@ func expectLongReply(t *testing.T, c *servertest.Client, minBytes int, args ...s
 
 // The node that coordinates a call limits the replies of all participants together, however much room those have.
 func TestCoordinatorLimitsRepliesOfAllNodes(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	nodes, _ := startStaticCluster(t, 3, 4, false)
 	c, a, b := servertest.Dial(t, nodes[0]), " "+keyOfShard(1, 4), " "+keyOfShard(2, 4)
 	c.Expect("SET"+a+" "+strings.Repeat("a", 1e6), "+OK")

@@ -31,7 +31,7 @@ func (l *workload) pop(ctx context.Context, c *redis.Client, clientID, _ int) er
 // No element is lost when a list's last elements are popped while its shard moves. If a saga removes an element and
 // then restores it, the move must transfer that element too.
 func TestPopsWhileMoving(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	s := newMoveFixture(t, 3, 16)
 	l := newWorkload(s)
@@ -43,7 +43,7 @@ func TestPopsWhileMoving(t *testing.T) {
 
 // When shard moves race with blocking pops and pushes, each client is served exactly once and no element is lost.
 func TestBlockedRaces(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	s := newMoveFixture(t, 3, 6)
 	stop := make(chan struct{})

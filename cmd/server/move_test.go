@@ -182,7 +182,7 @@ func (l *workload) runWithMoves() {
 // While shards move back and forth and clients on all nodes write, no client sees an error and no write is lost or
 // applied twice.
 func TestMovesUnderLoad(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	for _, lag := range []time.Duration{0, 30 * time.Millisecond} {
 		t.Run(fmt.Sprint("lag ", lag), func(t *testing.T) {

@@ -417,7 +417,7 @@ func publishBursts(ctx context.Context, t *testing.T, node *server.Node, p, mess
 // Every message published on any node after a subscription is confirmed must be delivered. A message published earlier
 // must not arrive before the confirmation.
 func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newPubsubCluster(t, 3, 3, portable)

@@ -156,7 +156,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 // TestSupersededPrimaryKeepsReplicaIntact covers a paused primary that learns of its failover before the promotion
 // candidate does. The primary's shard-closed records must not reach the candidate's replica.
 func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	nodes, _ := startCluster(t, 2)
 	setReplicationFactor(t, nodes, 2)
@@ -188,7 +188,7 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 
 // TestReplicasMatchPrimaries verifies that each node's replica is identical to its shards after a random workload.
 func TestReplicasMatchPrimaries(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	nodes, clients := startCluster(t, 2)
 	awaitStableTopology(t, nodes[1])

@@ -17,7 +17,7 @@ import (
 // use other keys in the same shards, and must never see a partial result. The test is not parallel, because its clients
 // need a share of the processors while the command runs.
 func TestLongCommandsDoNotBlockOthers(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	for _, c := range []struct {
 		nodes, all int
 		add, size  string

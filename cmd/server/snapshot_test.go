@@ -128,7 +128,7 @@ func persistenceField(t *testing.T, c *redis.Client, field string) string {
 }
 
 func TestEverySnapshotIsOnePointInTime(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size, "nodes"), func(t *testing.T) {

@@ -72,7 +72,7 @@ func TestSingleNodeRecoversFromStall(t *testing.T) {
 
 // TestExpensiveCommandOutlastsStallTimeout keeps a shard from returning from an expensive command.
 func TestExpensiveCommandOutlastsStallTimeout(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	nodes, _ := startStaticCluster(t, 1, 1, false)
 	configureAll(t, nodes, "stall-timeout", "2")

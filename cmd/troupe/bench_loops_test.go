@@ -11,7 +11,7 @@ import (
 )
 
 func TestBenchLoops(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

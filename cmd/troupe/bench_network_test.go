@@ -24,7 +24,7 @@ func runTinyBench(t *testing.T, flags string) (string, error) {
 
 // The run fails if a server responds faster than --rtt allows, or if a final state is wrong.
 func TestBenchHotKeysWithDelay(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	redistest.Program(t, "redis-server")
 	out, err := runTinyBench(t, "--target-cluster 1 --rtt 2ms --workloads hot --peer")
 	if strings.Contains(out, delay.ErrUnavailable.Error()) {

@@ -15,7 +15,7 @@ import (
 // An error reply fails the run, so this test verifies that a node can run every script. It also includes Redis 8.8 and
 // Valkey if they are installed.
 func TestBenchScripts(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -96,7 +96,7 @@ func followSuggestion(t *testing.T, line, prefix, want string) {
 // ports, a password and mutual TLS. The test first follows the advice given in several situations, and then runs every
 // command that any message in the source suggests.
 func TestSuggestedCommands(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	redistest.Program(t, "redis-cli")
 	commands, actions := suggestionsInSource(t)
 	t.Chdir(t.TempDir())

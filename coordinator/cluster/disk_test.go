@@ -435,7 +435,7 @@ func TestRebuild(t *testing.T) {
 // TestLeaveKeepsShardsThatDoNotFit verifies that a leaving node keeps the shards that would exceed the other nodes'
 // maxmemory. The node is the leader, so the decision falls to a successor that has not received any loads yet.
 func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	g := newDurableGroup(t, 2)
 	g.autoCommitMoves()

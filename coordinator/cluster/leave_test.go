@@ -107,7 +107,7 @@ func TestAllLeave(t *testing.T) {
 
 // TestLeaveWithoutQuorum verifies that Leave gives up when too many nodes have crashed.
 func TestLeaveWithoutQuorum(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -172,7 +172,7 @@ func TestRemove(t *testing.T) {
 
 // TestRemovedNodeRejoins removes a diskless node during a partition. The node must rejoin by itself as a new member.
 func TestRemovedNodeRejoins(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)

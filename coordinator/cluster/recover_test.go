@@ -110,7 +110,7 @@ func TestRecover(t *testing.T) {
 // TestRecoverLearner stops the only voter of a two-node cluster. The learner, which never sees an election, must not
 // wait forever in Leave, and must be able to recover alone.
 func TestRecoverLearner(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	g := startCluster(t, 2)
 	g.waitAll("both nodes", func(n *node) bool { return hasExactMembers(n, "n1", "n2") })
@@ -210,7 +210,7 @@ func TestRecoverLoneWitness(t *testing.T) {
 // TestRecoverOnOutdatedSurvivor asks a node that has missed catalog entries to recover the cluster. It must name the
 // survivor with the newest catalog, and report the success of that node's recovery.
 func TestRecoverOnOutdatedSurvivor(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	g := newDurableGroup(t, 5)
 	g.waitVoters(5)

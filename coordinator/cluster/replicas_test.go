@@ -160,7 +160,7 @@ func TestPartitionedNodeFailsOver(t *testing.T) {
 // TestRemoveWaitsForStoppingReplica verifies that a node cannot be removed while its only replica is shutting down,
 // because the removal would lose the node's data.
 func TestRemoveWaitsForStoppingReplica(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)

@@ -163,7 +163,7 @@ func TestPromoteAppliesRemainingPoints(t *testing.T) {
 }
 
 func TestPromoteWithoutStore(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	f := newStandbyFixture(t)
 	f.start()
 	f.store.down.Store(true)

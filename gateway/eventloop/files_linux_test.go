@@ -23,7 +23,7 @@ func openFiles() int {
 // At the open file limit, new clients wait until descriptors become available. The listener must neither spin nor stop
 // accepting permanently.
 func TestOutOfFiles(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {

@@ -79,7 +79,7 @@ func TestSessionResumesAfterOutputIsSent(t *testing.T) {
 // If a client never reads, its commands stop running once the socket buffers are full and the output reaches
 // SoftOutputLimit.
 func TestUnreadRepliesStopTheSession(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.SetReadBuffer(smallWindow)
@@ -102,7 +102,7 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 // If every command of a long pipeline pauses the connection, the driver reads only a little ahead and leaves the rest
 // in the socket.
 func TestPausingCommandsDoNotReadAhead(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		const n = 10000
@@ -417,7 +417,7 @@ func TestUnsentIsReported(t *testing.T) {
 }
 
 func TestCloseWhileClientsSendAndOutputIsPending(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		var wg sync.WaitGroup
 		for i := range 20 {

@@ -118,7 +118,7 @@ func TestFetchedScriptOfHalfClosedClient(t *testing.T) {
 // Clients disconnect in the middle of multi-node sagas (transactions). Each saga must still be atomic and must leave no
 // key locked.
 func TestClientsDisconnectDuringSagas(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	a, b, list, other := keyInShard(0, 0), keyInShard(1, 0), keyInShard(1, 1), keyInShard(0, 1)
 	transfer := "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])"
 	calls := [][]byte{

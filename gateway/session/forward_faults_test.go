@@ -19,7 +19,7 @@ import (
 // execute exactly once, in the order in which its client sent it. The test does not transfer data, so a shard is empty
 // after each move.
 func TestWritersWhileShardsMove(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var stop atomic.Bool
@@ -304,7 +304,7 @@ func TestCommandForUnopenedShardTimesOut(t *testing.T) {
 // Peer connections break repeatedly while clients write. Uncertain outcomes are reported as UNKNOWN, and no command
 // executes twice.
 func TestNoCommandExecutesTwice(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var stop atomic.Bool

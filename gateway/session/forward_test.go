@@ -187,7 +187,7 @@ func TestHalfClosedClients(t *testing.T) {
 }
 
 func TestLargeValuesAcrossNodes(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var wg sync.WaitGroup

@@ -432,7 +432,7 @@ const faultsEndAt = 60_000
 // TestClusterConverges verifies that after any sequence of faults the shards end up balanced, the number of voters is
 // correct and the controller goes idle.
 func TestClusterConverges(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.BeforeMerge(t)
 	actions := 0
 	for seed := range *seeds {
 		w := newClusterWorld(t, seed)
