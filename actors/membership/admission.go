@@ -115,14 +115,7 @@ func (a *admission) check(m *Member, learned string) error {
 	if expected == "" {
 		expected = learned
 	}
-	switch {
-	case m.Isolated:
-		return &Refusal{fmt.Sprintf("node %s at %s was started with --isolated", m.Name, m.GossipAddr())}
-	case a.conf.Isolated:
-		return &Refusal{
-			fmt.Sprintf("this node was started with --isolated and cannot join %s at %s", m.Name, m.GossipAddr()),
-		}
-	case m.Cluster != a.conf.Cluster || m.ClusterID != "" && expected != "" && m.ClusterID != expected:
+	if m.Cluster != a.conf.Cluster || m.ClusterID != "" && expected != "" && m.ClusterID != expected {
 		if m.Cluster == a.conf.Cluster && a.ownClusterID != "" {
 			a.secondCluster.Store(&sighting{m.Name + " at " + m.GossipAddr(), time.Now()})
 		}

@@ -66,25 +66,6 @@ func TestClustersNeverMerge(t *testing.T) {
 	}
 }
 
-func TestIsolated(t *testing.T) {
-	t.Parallel()
-	base := freeBasePort(t)
-	a := start(t, testConfig(t, base, "a"))
-	c := testConfig(t, base, "b")
-	c.Isolated = true
-	b := start(t, c)
-	for _, pair := range [][2]*Membership{{a, b}, {b, a}} {
-		var refusal *Refusal
-		if err := pair[0].Join([]string{pair[1].addr()}); !errors.As(err, &refusal) ||
-			!strings.Contains(err.Error(), "--isolated") {
-			t.Errorf("%s joining %s: got %v, want a refusal", pair[0].conf.Name, pair[1].conf.Name, err)
-		}
-	}
-	if addrs, bootstrap, err := b.Discover(t.Context()); err != nil || !bootstrap || addrs != nil {
-		t.Errorf("Discover on an isolated node = %v, %v, %v", addrs, bootstrap, err)
-	}
-}
-
 func newSecret(t *testing.T) nodeauth.Secret {
 	t.Helper()
 	secret, err := nodeauth.Default(t.TempDir(), "")

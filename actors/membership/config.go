@@ -63,8 +63,6 @@ type Config struct {
 	ClientPort, ActorPort, PeerPort int
 	Zone                            string
 
-	// Isolated prevents this node from joining other nodes or being joined by them.
-	Isolated bool
 	// Witness prevents this node from bootstrapping a cluster, because it stores no data.
 	Witness bool
 

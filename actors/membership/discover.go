@@ -23,12 +23,8 @@ const (
 // Discover finds other nodes on this machine through the loopback discovery ports, and decides which node bootstraps
 // the cluster, using the rules in the package comment. It returns either the addresses of a cluster that this node can
 // join, or bootstrap = true. In the latter case no other node on this machine bootstraps until SetClusterID or Shutdown
-// is called. A node that already knows its cluster ID scans once and returns whatever it finds. An isolated node does
-// not scan, and always bootstraps.
+// is called. A node that already knows its cluster ID scans once and returns whatever it finds.
 func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bool, err error) {
-	if m.conf.Isolated {
-		return nil, true, nil
-	}
 	scanner := &portScanner{m: m, ports: map[int]*portState{}}
 	ticker := time.NewTicker(discoverInterval)
 	defer ticker.Stop()

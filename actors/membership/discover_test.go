@@ -107,7 +107,7 @@ func TestDiscoveryPorts(t *testing.T) {
 }
 
 // TestDiscoveryIgnoresForeignListeners fills the lower ports with a silent listener, a non-Troupe server, a node of
-// another cluster, a node with a different secret and an isolated node.
+// another cluster and a node with a different secret.
 func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -135,14 +135,13 @@ func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 	for i, change := range []func(*Config){
 		func(c *Config) { c.Cluster, c.ClusterID = "other", id("9") },
 		func(c *Config) { c.Secret = newSecret(t) },
-		func(c *Config) { c.Isolated = true },
 	} {
 		c := testConfig(t, base, fmt.Sprint("foreign", i))
 		change(&c)
 		start(t, c)
 	}
 	m, late := start(t, testConfig(t, base, "m")), start(t, testConfig(t, base, "late"))
-	if m.port != base+5 || late.port != base+6 {
+	if m.port != base+4 || late.port != base+5 {
 		t.Fatalf("got ports %d and %d with base %d", m.port, late.port, base)
 	}
 	found := make(chan discovery, 1)

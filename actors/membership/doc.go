@@ -19,7 +19,7 @@
 //  2. Otherwise the node with the lowest discovery port bootstraps, not counting witnesses. The others wait until a
 //     node has a cluster ID, or until the nodes that precede them have failed, which takes about a second to detect.
 //  3. A port is ignored if nothing listens on it, if the listener refuses (because of a different cluster name, ID or
-//     secret, or --isolated), or if it has given no valid response for two seconds (Timing.DiscoveryTimeout). No node
+//     secret), or if it has given no valid response for two seconds (Timing.DiscoveryTimeout). No node
 //     bootstraps while any port is undecided.
 //  4. The bootstrapping node reserves all free ports below its own until SetClusterID, so a node that starts in the
 //     meantime gets a higher port.

@@ -78,7 +78,7 @@ func TestParseMember(t *testing.T) {
 	if _, err := parseMember(&s); err == nil {
 		t.Error("accepted a name with a slash")
 	}
-	c.Cluster, c.Zone, c.Incarnation, c.Isolated =
+	c.Cluster, c.Zone, c.Incarnation, c.Witness =
 		strings.Repeat("c", maxNameLength), strings.Repeat("z", maxNameLength), 1<<64-1, true
 	c.ClientPort, c.ActorPort = 65535, 65535
 	size := 0

@@ -39,8 +39,6 @@ type Member struct {
 	Cluster, ClusterID string
 	Recovery           Recovery
 	Incarnation        uint64
-	// Isolated means that the node neither joins other nodes nor lets them join.
-	Isolated bool
 	// Witness means that the node stores no data, and therefore never bootstraps a cluster.
 	Witness bool
 	Status  Status
@@ -73,7 +71,7 @@ const wireVersion = "2"
 const (
 	tagVersion, tagCluster, tagClusterID = "v", "c", "i"
 	tagID, tagIncarnation, tagPorts      = "n", "k", "p"
-	tagZone, tagIsolated, tagRecovery    = "z", "x", "r"
+	tagZone, tagRecovery                 = "z", "r"
 	tagWitness, tagDiscoveryPort         = "w", "d"
 )
 
@@ -83,9 +81,6 @@ func (c *Config) tags(clusterID string, r Recovery) map[string]string {
 		tagIncarnation: strconv.FormatUint(c.Incarnation, 36),
 		tagPorts:       fmt.Sprintf("%d,%d,%d", c.ClientPort, c.ActorPort, c.PeerPort),
 		tagZone:        c.Zone,
-	}
-	if c.Isolated {
-		tags[tagIsolated] = "1"
 	}
 	if c.Witness {
 		tags[tagWitness] = "1"
@@ -103,8 +98,7 @@ func (c *Config) tags(clusterID string, r Recovery) map[string]string {
 func parseMember(s *serf.Member) (Member, error) {
 	t := s.Tags
 	m := Member{Name: s.Name, Addr: s.Addr.String(), GossipPort: int(s.Port), ID: t[tagID], Zone: t[tagZone],
-		Cluster: t[tagCluster], ClusterID: t[tagClusterID], Isolated: t[tagIsolated] != "",
-		Witness: t[tagWitness] != ""}
+		Cluster: t[tagCluster], ClusterID: t[tagClusterID], Witness: t[tagWitness] != ""}
 	bad := func(reason string) (Member, error) {
 		return Member{}, fmt.Errorf("node %.*q at %s is not a compatible Troupe node: %s",
 			maxNameLength, m.Name, m.GossipAddr(), reason)

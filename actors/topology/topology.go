@@ -434,7 +434,7 @@ func (t *Topology) AssignmentOf(shard int) *Assignment {
 
 var unassigned Assignment
 
-// SingleNode returns the topology of a standalone node that is the primary of every shard.
+// SingleNode returns the topology that a node has until it joins, in which it is the primary of every shard.
 func SingleNode(slots *Slots) *Topology {
 	topo := &Topology{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}},
 		Assignments: make([]Assignment, slots.Shards())}

@@ -55,7 +55,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 		return err
 	}
 	n.audit = audit.Open(audit.Options{
-		Disk: cfg.Disk, Dir: cfg.stateDir(), Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
+		Disk: cfg.Disk, Dir: cfg.Cluster.Dir, Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
 	})
 	lease := admission.NewLease(cfg.Clock)
 	if err := n.startCoordinators(cfg, lease); err != nil {
@@ -76,16 +76,13 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 }
 
 func (n *Node) storageOptions(cfg *Config) lifecycle.StorageOptions {
-	opts := lifecycle.StorageOptions{
+	c := cfg.Cluster
+	return lifecycle.StorageOptions{
+		Dir: c.Dir, Witness: c.Witness, RepairCommand: "troupe repair --dir " + suggest.Quote(c.Dir),
 		NoLog: cfg.Dump.NoLog, AwaitRecoveryPoint: n.awaitRecoveryPoint, CommitDelay: cfg.Test.CommitDelay,
 		Disk: cfg.Disk, Clock: cfg.Clock, Logger: n.log, RestoreFiles: func() error { return n.cluster.RestoreFiles() },
 		KeepTornWrite: strings.EqualFold(cfg.Settings["aof-load-truncated"], "no"),
 	}
-	if c := cfg.Cluster; c != nil {
-		opts.Clustered, opts.Dir, opts.Witness = true, c.Dir, c.Witness
-		opts.RepairCommand = "troupe repair --dir " + suggest.Quote(c.Dir)
-	}
-	return opts
 }
 
 // startCoordinators starts the actor system and the transaction coordinators.
@@ -153,7 +150,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Disk: cfg.Disk, RunProgram: n.Server.RunProgram, RedisVersion: version.Redis,
 	})
 	n.saver = snapshot.NewSaver(snapshot.SaverOptions{
-		Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load, Clustered: cfg.Cluster != nil,
+		Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load,
 		Snapshots: n.snapshots, Started: n.Server.Started, Storage: n.storage,
 		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
 	})
@@ -238,11 +235,11 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 	c := console.Config{
 		Network: cfg.Network,
 		Bind:    cfg.internalHost(n.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit,
-		MaxConns: n.files.Console,
-		Clock:    srv.Clock, Table: srv.Table, Topology: srv.Topology, Peers: n.peers, Admission: srv.Admission,
+		MaxConns: n.files.Console, Secret: cfg.Cluster.Secret,
+		Clock: srv.Clock, Table: srv.Table, Topology: srv.Topology, Peers: n.peers, Admission: srv.Admission,
 		Lease: srv.Lease, Loading: srv.Loading, Membership: &n.membership, Samples: srv.Samples, Denials: srv.Denials,
 		Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
-		Log: n.log, Disk: cfg.Disk, Dir: n.storage.Dir(), StateDir: cfg.stateDir(), Metrics: n.MetricSources(),
+		Log: n.log, Disk: cfg.Disk, Dir: n.storage.Dir(), StateDir: cfg.Cluster.Dir, Metrics: n.MetricSources(),
 		Authenticate: srv.Authenticate, Target: srv.Target, OpenStore: cfg.OpenStore, Live: n.live,
 		Connect: func(user *acl.User, remote string) (net.Conn, error) {
 			return n.connect(srv.Ports.Main.OpenerAs(user, remote))
@@ -254,9 +251,6 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 	}
 	if n.listeners.UsesTLS() {
 		c.Certs = n.Settings.TLS()
-	}
-	if cfg.Cluster != nil {
-		c.Secret = cfg.Cluster.Secret
 	}
 	if n.console, err = console.Start(c); err != nil {
 		return err

@@ -65,7 +65,8 @@ func expectAudit(t *testing.T, dir string, want ...string) {
 // auditIn returns a change that gives each node an audit log in a new directory, which it appends to dirs.
 func auditIn(t *testing.T, dirs *[]string) func(*server.Config) {
 	return func(cfg *server.Config) {
-		cfg.Dump.Dir, cfg.Dump.DirExplicit = t.TempDir(), true
+		cfg.Dump.Dir, cfg.Dump.NoLog = t.TempDir(), true
+		cfg.Cluster.Dir = cfg.Dump.Dir
 		*dirs = append(*dirs, cfg.Dump.Dir)
 	}
 }

@@ -4,34 +4,19 @@ import (
 	"cmp"
 	"log/slog"
 
-	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
-// defaultClusterName is the name under which a node without a cluster owns a backup archive.
-const defaultClusterName = "troupe"
-
 // newArchiver creates the node's part in continuous backup.
 func (n *Node) newArchiver(cfg *Config) *archiver.Service {
-	name := defaultClusterName
-	if cfg.Cluster != nil {
-		name = cfg.Cluster.Cluster
-	}
 	return archiver.New(archiver.Options{
 		System: n.Coordinator.System, Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
-		Shards: n.Coordinator.Shards, Log: n.storage.Log(), ClusterName: name, OpenStore: cfg.OpenStore,
+		Shards: n.Coordinator.Shards, Log: n.storage.Log(), ClusterName: cfg.Cluster.Cluster, OpenStore: cfg.OpenStore,
 		Fenced: n.Server.Lease.Fenced, CommandCount: n.CommandCount, State: n.archivedState,
 		Following: n.following, Loading: n.loadingImport,
 	})
-}
-
-func (n *Node) startArchiver() error {
-	if n.cluster == nil {
-		return n.Archiver.Start(nil)
-	}
-	return n.Archiver.Start(cluster.Backups{Cluster: n.cluster})
 }
 
 // following reports whether the cluster's keys come from elsewhere.

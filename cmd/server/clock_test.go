@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
-// startWithOffset starts a standalone node whose wall clock differs from the machine's by offset.
+// startWithOffset starts an isolated node whose wall clock differs from the machine's by offset.
 func startWithOffset(t *testing.T, offset time.Duration) (*clock.Simulated, *servertest.Client) {
 	sim := clock.NewSimulated("boot")
 	sim.SetOffset(offset)

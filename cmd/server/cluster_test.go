@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
-// startStaticCluster starts n in-process nodes that share a fixed topology and have no catalog.
+// startStaticCluster starts n in-process nodes that share a fixed topology and a servertest.Catalog.
 func startStaticCluster(
 	t testing.TB, n, shards int, portable bool, change ...func(*server.Config),
 ) (nodes []*server.Node, clients []*redis.Client) {
@@ -25,12 +25,14 @@ func startStaticCluster(
 	for i := range topo.Assignments {
 		topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 1}
 	}
+	var catalog servertest.Catalog
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
 			t.Fatal(err)
 		}
 		cfg := servertest.Config(t)
+		catalog.Install(&cfg)
 		cfg.Shards, cfg.PeerListener, cfg.Portable = shards, l, portable
 		for _, f := range change {
 			f(&cfg)

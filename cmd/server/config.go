@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/migrate/mover"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/node/users"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
@@ -61,10 +62,9 @@ type Config struct {
 	Disk vfs.Disk
 	// OpenStore returns the store of the backup archive at a URL. If it is nil, the function OpenStore is used.
 	OpenStore func(url string) (objectstore.Store, error)
-	// PeerListener accepts connections from other nodes. It is nil if there are no peers, or if the listener is opened
-	// from the Cluster configuration.
+	// PeerListener accepts connections from other nodes. The node opens it itself, unless Test.JoinCatalog is set.
 	PeerListener net.Listener
-	// Cluster configures cluster membership. If it is nil, the node does not join a cluster.
+	// Cluster configures cluster membership. It must not be nil.
 	Cluster *ClusterConfig
 	// Clock is the node's source of time. If it is nil, the node uses the operating system's.
 	Clock *clock.Clock
@@ -81,8 +81,10 @@ type TestHooks struct {
 	// SliceSize, if not 0, moves every command that handles more than one element off its event loop, and makes it
 	// process SliceSize elements per step. 64 bytes of a string count as one element. Time slices end early too.
 	SliceSize int
-	// MoveCommitter stands in for the catalog when shard moves end. It is for nodes without a Cluster, whose topology
-	// comes from calls to Node.ApplyTopology.
+	// JoinCatalog, if not nil, replaces Raft and gossip. The node does not replicate, and its topology comes from calls
+	// to Node.ApplyTopology. settings holds the name-value pairs with which the node would bootstrap a cluster.
+	JoinCatalog func(n *Node, settings []string) (TestCatalog, error)
+	// MoveCommitter ends the shard moves of a node with JoinCatalog.
 	MoveCommitter mover.Committer
 	// Commands are added to the commands that sessions execute themselves.
 	Commands []session.Command
@@ -101,6 +103,14 @@ type TestHooks struct {
 	// The remaining hooks, if not nil, can stall one part of a node by blocking. Only the portable driver calls those
 	// for event loops.
 	BeforeIteration, BeforeReplicationIteration, BeforeTopology, AfterTick func()
+}
+
+// TestCatalog is a node's access to a catalog that a test provides; see servertest.Catalog.
+type TestCatalog interface {
+	nodeCatalog
+	control.Cluster
+	// Run delivers the catalog's current state to s before it returns, and all changes afterwards.
+	Run(s cluster.Subscriber)
 }
 
 // ConsoleConfig configures the HTTP port that serves the web console and the monitoring endpoints. The zero value
@@ -134,11 +144,12 @@ const (
 	maxMaxClients = 1 << 20
 )
 
-// DefaultConfig returns the default startup configuration.
+// DefaultConfig returns the default startup configuration, which is that of an isolated node.
 func DefaultConfig() Config {
-	return Config{Bind: "127.0.0.1", Port: 6379, ClientConfig: ClientConfig{
-		MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: "noeviction",
-	}}
+	return Config{
+		Bind: "127.0.0.1", Port: 6379, Cluster: &ClusterConfig{Cluster: "troupe", Isolated: true},
+		ClientConfig: ClientConfig{MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: "noeviction"},
+	}
 }
 
 // Validate returns an error that describes the first invalid value in c, if any.
@@ -200,8 +211,7 @@ type ClusterConfig struct {
 	Discoverable                    bool // see cluster.Options
 	Secret                          nodeauth.Secret
 	TLS                             *certs.NodeOptions // nil if traffic between nodes is not encrypted
-	// Isolated makes the node form a single-node cluster. This is how a standalone node keeps a log and a catalog in
-	// Dir.
+	// Isolated makes the node a cluster of one that opens no ports for other nodes. Host and those ports are ignored.
 	Isolated bool
 	// AllowEphemeral lets a data node without a log join a cluster in which other data nodes have one.
 	AllowEphemeral bool
@@ -219,8 +229,6 @@ type ClusterConfig struct {
 // the file.
 type DumpConfig struct {
 	Dir, Name string
-	// DirExplicit is true if the operator has chosen Dir, which then also holds the audit log.
-	DirExplicit bool
 	// Save holds Redis save points, such as "3600 1 300 100". If any are set, the file is also written when the
 	// cluster's last node shuts down.
 	Save string
@@ -232,19 +240,8 @@ type DumpConfig struct {
 	Sync  string
 }
 
-// initialSlots returns the shards of a new cluster, or of a node without one.
+// initialSlots returns the shards of a new cluster.
 func (c *Config) initialSlots() *topology.Slots {
 	shards := cmp.Or(c.Shards, DefaultShards(cmp.Or(c.Loops, DefaultLoops())))
 	return cmp.Or(c.Test.Slots, topology.EvenSlots(shards).WithKeyPatterns(c.KeyPatterns))
-}
-
-// stateDir returns the directory of the audit log and the console's history, or "" if the node has none.
-func (c *Config) stateDir() string {
-	switch {
-	case c.Cluster != nil && c.Cluster.Dir != "":
-		return c.Cluster.Dir
-	case c.Dump.DirExplicit:
-		return c.Dump.Dir
-	}
-	return ""
 }

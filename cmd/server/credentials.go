@@ -13,10 +13,7 @@ import (
 
 // loadTLS loads and verifies the node's certificates.
 func (n *Node) loadTLS(ctx context.Context, cfg *Config) error {
-	usage := certs.Usage{Clients: n.listeners.UsesTLS()}
-	if c := cfg.Cluster; c != nil {
-		usage.Nodes, usage.Hosts = c.TLS, []string{c.Host}
-	}
+	usage := certs.Usage{Clients: n.listeners.UsesTLS(), Nodes: cfg.Cluster.TLS, Hosts: []string{cfg.Cluster.Host}}
 	if usage.Nodes != nil { // A joining node dials the IP address that it learns from gossip.
 		ips, err := cfg.Network.LookupIP(ctx, cfg.Cluster.Host)
 		if err != nil {
@@ -32,7 +29,7 @@ func (n *Node) loadTLS(ctx context.Context, cfg *Config) error {
 
 // nodeTLS returns the certificates for connections between nodes, or nil if those are not encrypted.
 func (n *Node) nodeTLS(cfg *Config) *certs.Source {
-	if cfg.Cluster == nil || cfg.Cluster.TLS == nil {
+	if cfg.Cluster.TLS == nil {
 		return nil
 	}
 	return n.Settings.TLS()
@@ -52,12 +49,8 @@ func (n *Node) withCurrentTLS(startup map[string]string) map[string]string {
 }
 
 func (n *Node) watchCredentials(cfg *Config) {
-	o := credentials.Options{
+	n.credentials = credentials.Start(credentials.Options{
 		Clock: n.Server.Clock, Topology: n.Server.Topology, Peers: n.peers, Samples: n.Server.Samples,
-		Settings: n.Settings, Logger: cmp.Or(n.log, slog.Default()),
-	}
-	if cfg.Cluster != nil {
-		o.Secret = cfg.Cluster.Secret
-	}
-	n.credentials = credentials.Start(o)
+		Settings: n.Settings, Logger: cmp.Or(n.log, slog.Default()), Secret: cfg.Cluster.Secret,
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
@@ -23,9 +24,9 @@ import (
 // start faster, so their first clients do not have to retry.
 const loadingReplyDelay = 700 * time.Millisecond
 
-// joinAndLoad joins the cluster, if one is configured, and loads the RDB file if this node bootstraps it. If that takes
-// longer than loadingReplyDelay, the node starts accepting clients and answers them with LOADING and the reason;
-// accepting reports whether it did so.
+// joinAndLoad joins the cluster, and loads the RDB file if this node bootstraps it. If that takes longer than
+// loadingReplyDelay, the node starts accepting clients and answers them with LOADING and the reason; accepting reports
+// whether it did so.
 func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -38,11 +39,8 @@ func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, er
 	}
 	joined := make(chan error, 1)
 	go func() {
-		if cfg.Cluster == nil {
-			// Without a catalog, every shard is in epoch 1.
-			slots := cfg.initialSlots()
-			_, err := n.saver.Load(ctx, slots, slices.Repeat([]uint64{1}, slots.Shards()), cfg.Progress)
-			joined <- err
+		if cfg.Test.JoinCatalog != nil {
+			joined <- n.joinTestCatalog(ctx, cfg)
 		} else {
 			joined <- n.joinCluster(ctx, cfg)
 		}
@@ -65,6 +63,24 @@ func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, er
 	}
 }
 
+// joinTestCatalog is like joinCluster, for TestHooks.JoinCatalog.
+func (n *Node) joinTestCatalog(ctx context.Context, cfg *Config) (err error) {
+	o := n.bootstrapOptions(cfg)
+	if _, err := o.Prepare(ctx, o.Slots, slices.Repeat([]uint64{1}, o.Slots.Shards())); err != nil {
+		return err
+	}
+	n.catalog, err = cfg.Test.JoinCatalog(n, o.InitialSettings())
+	return err
+}
+
+// listenForPeers opens the peer port. The listener of an isolated node has no socket, and its port is 0.
+func listenForPeers(cfg *Config, bind string) (net.Listener, error) {
+	if cfg.Cluster.Isolated {
+		return network.Unplugged{}.Listen("tcp", "127.0.0.1:0")
+	}
+	return cfg.Network.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(cfg.Cluster.PeerPort)))
+}
+
 // joinCluster makes the node a cluster member, and updates cfg with the listener for peers.
 func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	c := cfg.Cluster
@@ -77,7 +93,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
 		bind = c.Host // Clients and peers use different interfaces.
 	}
-	l, err := cfg.Network.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)))
+	l, err := listenForPeers(cfg, bind)
 	if err != nil {
 		return listenError(bind, c, err)
 	}
@@ -111,7 +127,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 		l.Close()
 		return joinError(err, c)
 	}
-	cfg.PeerListener = l
+	n.catalog, cfg.PeerListener = cluster.Backups{Cluster: n.cluster}, l
 	return nil
 }
 

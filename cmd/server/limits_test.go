@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// configureAll changes a setting on every node, because the nodes of these tests share no catalog.
+// configureAll changes a setting on the given nodes only, like a flag. The catalog must have no value for it.
 func configureAll(t *testing.T, nodes []*server.Node, name, value string) {
 	t.Helper()
 	for _, node := range nodes {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,8 +12,8 @@ import (
 // ListenInfo returns where the node accepts client connections.
 func (n *Node) ListenInfo() gateway.ListenInfo { return n.listeners.ListenInfo }
 
-// listen opens the client sockets. Unless the operating system chose the client port, it then fills in the other ports
-// that cfg.DerivedPorts lists.
+// listen opens the client sockets, and fills in the host of an isolated node. Unless the operating system chose the
+// client port, it also fills in the other ports that cfg.DerivedPorts lists.
 func listen(cfg *Config) (*gateway.Listeners, error) {
 	tlsPort, _ := strconv.Atoi(cfg.Settings["tls-port"]) // config validation rejects invalid ports
 	l, err := gateway.Listen(gateway.ListenConfig{
@@ -24,8 +25,17 @@ func listen(cfg *Config) (*gateway.Listeners, error) {
 		ClusterEnabled:        cfg.ClusterEnabled,
 		Socket:                cfg.Settings["unixsocket"], SocketPerm: cfg.Settings["unixsocketperm"],
 	})
-	if err != nil || !l.FixedPort {
-		return l, err
+	if err != nil {
+		return nil, err
+	}
+	if c := cfg.Cluster; c.Isolated {
+		c.Host = l.Hosts[0]
+		if net.ParseIP(c.Host).IsUnspecified() {
+			c.Host = "127.0.0.1"
+		}
+	}
+	if !l.FixedPort {
+		return l, nil
 	}
 	if err := cfg.deriveInternalPorts(l); err != nil {
 		l.Close()
@@ -37,11 +47,9 @@ func listen(cfg *Config) (*gateway.Listeners, error) {
 // deriveInternalPorts fills in the console and peer ports that c.DerivedPorts lists.
 func (c *Config) deriveInternalPorts(l *gateway.Listeners) (err error) {
 	ports := map[string]*int{"console-port": &c.Console.Port}
-	if c.Cluster != nil && !c.Cluster.Isolated { // No other node needs to know an isolated node's internal ports.
-		clusterCfg := *c.Cluster // Do not modify the caller's ClusterConfig.
-		c.Cluster = &clusterCfg
+	if !c.Cluster.Isolated {
 		ports["gossip-port"], ports["actor-port"], ports["peer-port"] =
-			&clusterCfg.GossipPort, &clusterCfg.ActorPort, &clusterCfg.PeerPort
+			&c.Cluster.GossipPort, &c.Cluster.ActorPort, &c.Cluster.PeerPort
 	}
 	for _, flag := range c.DerivedPorts {
 		if port := ports[flag]; port != nil {
@@ -56,7 +64,7 @@ func (c *Config) deriveInternalPorts(l *gateway.Listeners) (err error) {
 
 // internalHost returns the bound host on which the node listens for peers and serves the console.
 func (c *Config) internalHost(hosts []string) string {
-	if c.Cluster != nil && slices.Contains(hosts, c.Cluster.Host) {
+	if slices.Contains(hosts, c.Cluster.Host) {
 		return c.Cluster.Host
 	}
 	return hosts[0]

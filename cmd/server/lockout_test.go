@@ -16,14 +16,15 @@ func TestSettingsCanBeUndone(t *testing.T) {
 	restored := []string{"requirepass", "maxclients", "maxmemory-clients", "client-output-buffer-limit"}
 	timeouts := []string{"timeout", "auth-timeout", "stall-timeout"} // One second is too short for a busy machine.
 	node := servertest.Start(t, func(c *server.Config) { c.RequirePass = "secret" })
+	admin := servertest.Dial(t, node)
+	admin.Expect("AUTH secret", "+OK")
 	for name, setting := range config.Describe() {
 		if setting.PerNode || setting.Fixed || setting.Ignored != "" || slices.Contains(restored, name) {
 			continue
 		}
 		original := node.Settings.Value(name)
 		for _, value := range []string{"0", "1", "2147483647", "9223372036854775807", "yes", "no"} {
-			if value == "1" && slices.Contains(timeouts, name) ||
-				node.Settings.Set([][]byte{[]byte(name), []byte(value)}) != "" {
+			if value == "1" && slices.Contains(timeouts, name) || admin.Do("CONFIG SET "+name+" "+value) != "+OK" {
 				continue
 			}
 			t.Run(name+"="+value, func(t *testing.T) {

@@ -33,9 +33,8 @@ func TestMaxMemoryIsPerNode(t *testing.T) {
 		for _, key := range k {
 			expect(t, clients[0], "OK", "SET", key, "a")
 		}
-		for i, c := range clients { // only the second node is over its limit
-			expect(t, c, "OK", "CONFIG", "SET", "maxmemory", []string{"100gb", "1", "100gb"}[i])
-		}
+		configureAll(t, nodes, "maxmemory", "100gb")
+		configureAll(t, nodes[1:2], "maxmemory", "1")
 		for _, c := range clients {
 			expect(t, c, "OK", "SET", k[0], "b")
 			expect(t, c, oom, "SET", k[1], "b")
@@ -59,10 +58,10 @@ func TestMaxMemoryIsPerNode(t *testing.T) {
 		}
 
 		// Only the full node evicts.
-		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+		configureAll(t, nodes[1:2], "maxmemory-policy", "allkeys-lru")
 		waitUntil(t, "the full node to evict", func() bool { return do(t, clients[0], "EXISTS", k[1]) == "0" })
 		expect(t, clients[2], "[b <nil> b]", "MGET", k[0], k[1], k[2])
-		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory", "0")
+		configureAll(t, nodes[1:2], "maxmemory", "0")
 		for _, c := range clients {
 			expect(t, c, "OK", "SET", k[1], "c")
 			waitUntil(t, "all nodes to know that the second node is no longer full", func() bool {
@@ -78,8 +77,8 @@ func TestForwardedPipelinesEvict(t *testing.T) {
 	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		tag, value := "{"+keysOn(nodes, 0)[1]+"}", strings.Repeat("x", 2000)
-		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory", "16mb")
+		configureAll(t, nodes[1:2], "maxmemory-policy", "allkeys-lru")
+		configureAll(t, nodes[1:2], "maxmemory", "16mb")
 		for batch := range 60 {
 			pipe := clients[0].Pipeline()
 			for i := range 200 {

@@ -214,7 +214,7 @@ func TestCoordinatorLimitsRepliesOfAllNodes(t *testing.T) {
 	c, a, b := servertest.Dial(t, nodes[0]), " "+keyOfShard(1, 4), " "+keyOfShard(2, 4)
 	c.Expect("SET"+a+" "+strings.Repeat("a", 1e6), "+OK")
 	c.Expect("SET"+b+" "+strings.Repeat("b", 1e6), "+OK")
-	c.Expect("CONFIG SET maxmemory 1mb", "+OK")
+	configureAll(t, nodes[:1], "maxmemory", "1mb")
 	c.Expect("MGET"+strings.Repeat(a+b, 20), "-"+string(reply.ErrTooLarge))
 	c.Expect("MGET"+strings.Repeat(a, 60)+b, "-"+string(reply.ErrTooLarge)) // This response is not even received.
 	c.Expect("SETRANGE"+a+"s 60000000 x", ":60000001")

@@ -9,11 +9,7 @@ func TestNoTouch(t *testing.T) {
 	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
-	for _, c := range clients { // there is no catalog to propagate the setting
-		if err := c.ConfigSet(ctx, "maxmemory-policy", "allkeys-lfu").Err(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
 	keys := []any{"a", "b", "c", "d", "e", "f"}
 	for _, k := range keys {
 		if err := clients[0].Set(ctx, k.(string), "1", 0).Err(); err != nil {

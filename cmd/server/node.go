@@ -84,18 +84,26 @@ type Node struct {
 
 	// These components are created by the later steps of start.
 	console     *console.Console // nil if the console is disabled
-	cluster     *cluster.Cluster // nil if the node is not in a cluster
+	catalog     nodeCatalog
+	cluster     *cluster.Cluster // nil if catalog is a TestCatalog
 	movers      *mover.Manager
 	maintenance *gateway.Maintenance
 	credentials *credentials.Monitor
 	test        TestHooks
 }
 
+// nodeCatalog is the part of the cluster that a node can use before it has opened its shards.
+type nodeCatalog interface {
+	functions.Catalog
+	archiver.Cluster
+	SetSettings(ctx context.Context, pairs ...string) error
+	Stop()
+}
+
 // Start starts a node. The node is serving clients when Start returns.
 func Start(cfg Config) (*Node, error) { return Join(context.Background(), cfg) }
 
-// Join is like Start, but ctx can cancel the wait for other nodes. If cfg.Cluster is set, the node is a cluster member
-// when Join returns successfully.
+// Join is like Start, but ctx can cancel the wait for other nodes.
 func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.readTestEnvironment(); err != nil {
 		return nil, err
@@ -113,7 +121,8 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		cfg.Clock = clock.System()
 	}
 	cfg.Loops = cmp.Or(cfg.Loops, DefaultLoops())
-	if cfg.Cluster != nil && cfg.Cluster.Witness {
+	cfg.Cluster = new(*cfg.Cluster) // Do not modify the caller's ClusterConfig.
+	if cfg.Cluster.Witness {
 		cfg.Dump = DumpConfig{NoLog: true}
 	}
 	listeners, err := listen(&cfg)
@@ -156,21 +165,18 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 	}
 
 	// 4. Tell the cluster what the RDB file contained.
-	var libraries *functions.Store
-	if n.cluster != nil {
-		libraries = functions.NewStore(n.cluster, n.Server.Scripts, n.log)
-	}
+	libraries := functions.NewStore(n.catalog, n.Server.Scripts, n.log)
 	if err := n.saver.PublishFunctions(ctx, libraries); err != nil {
 		return err
 	}
-	n.saver.BeginRun(ctx, n.cluster)
+	n.saver.BeginRun(ctx, n.catalog, n.catalog.Topology())
 
 	// 5. Open the shards, resume recovered transactions, and start replicating and following the catalog.
 	if err := n.Server.FinishLoading(func() error { return n.openShards(cfg, libraries) }); err != nil {
 		return err
 	}
 	n.saver.CheckFiles()
-	if err := n.startArchiver(); err != nil {
+	if err := n.Archiver.Start(n.catalog); err != nil {
 		return err
 	}
 
@@ -228,8 +234,8 @@ func (n *Node) Stop() {
 	if m := n.member(); m != nil {
 		m.replication.Stop()
 	}
-	if n.cluster != nil {
-		n.cluster.Stop()
+	if n.catalog != nil {
+		n.catalog.Stop()
 	}
 
 	// 5. Shut down the actor system, and close the journal. Shards may still handle queued messages.

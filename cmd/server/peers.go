@@ -35,10 +35,7 @@ func (n *Node) newPeerNetwork(
 				c.Close()
 			}
 		},
-		ShardCommands: cfg.Test.ShardCommands,
-	}
-	if cfg.Cluster != nil {
-		opts.Secret = cfg.Cluster.Secret
+		ShardCommands: cfg.Test.ShardCommands, Secret: cfg.Cluster.Secret,
 	}
 	if t := n.nodeTLS(cfg); t != nil {
 		opts.ClientTLS, opts.ServerTLS = t.ToNode, t.FromNodes()

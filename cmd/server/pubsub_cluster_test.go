@@ -51,12 +51,14 @@ func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluste
 	for i := range c.topo.Assignments {
 		c.topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%members + 1), Epoch: 1}
 	}
+	var catalog servertest.Catalog
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
 			t.Fatal(err)
 		}
 		cfg := servertest.Config(t)
+		catalog.Install(&cfg)
 		cfg.Shards, cfg.Loops, cfg.PeerListener, cfg.Portable = shards, c.loops, l, portable
 		node, err := server.Start(cfg)
 		if err != nil {

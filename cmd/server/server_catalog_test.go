@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,83 +12,21 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/control/controltest"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
-// sharedCatalog is a fake catalog shared by all nodes of a test. Changes reach the nodes after a delay.
-type sharedCatalog struct {
-	controltest.Idle
-	nodes []*server.Node
-
-	mu       sync.Mutex
-	settings []string
-	scripts  map[string]string
-	fail     error
-}
-
-const catalogLag = 20 * time.Millisecond
-
-func useSharedCatalog(t *testing.T, nodes []*server.Node) *sharedCatalog {
-	t.Helper()
-	c := &sharedCatalog{nodes: nodes, scripts: map[string]string{}}
-	for _, node := range nodes {
-		node.Server.Membership.SetJoined(c)
-	}
+// laggingCatalog returns the catalog of the nodes, whose changes from now on reach them after a delay.
+func laggingCatalog(nodes []*server.Node) *servertest.Catalog {
+	c := servertest.CatalogOf(nodes[0])
+	c.SetLag(20 * time.Millisecond)
 	return c
-}
-
-func (c *sharedCatalog) SetSettings(_ context.Context, pairs ...string) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.fail != nil {
-		return c.fail
-	}
-	c.settings = append(c.settings, pairs...)
-	all := slices.Clone(c.settings)
-	for i, node := range c.nodes {
-		time.AfterFunc(time.Duration(i)*catalogLag, func() { node.Settings.Adopt(all) })
-	}
-	return nil
-}
-
-func (c *sharedCatalog) LoadScript(_ context.Context, body []byte) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.scripts[sha(string(body))] = string(body)
-	return c.fail
-}
-
-func (c *sharedCatalog) FlushScripts(context.Context) (epoch uint64, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	clear(c.scripts)
-	return 1, c.fail
-}
-
-func (c *sharedCatalog) Script(sha string) (string, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	body, ok := c.scripts[sha]
-	return body, ok
-}
-
-func (c *sharedCatalog) storedSettings() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.settings)
-}
-
-func (c *sharedCatalog) failWith(err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.fail = err
 }
 
 func TestClusterWideSettings(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
-		c := useSharedCatalog(t, nodes)
+		c := laggingCatalog(nodes)
 		get := func(nodeIndex int, name string) string { return nodes[nodeIndex].Settings.Value(name) }
 		expect(t, clients[1], "OK", "CONFIG", "SET", "timeout", 77, "hash-max-ziplist-entries", 1,
 			"client-output-buffer-limit", "pubsub 1mb 1k 5")
@@ -106,12 +43,12 @@ func TestClusterWideSettings(t *testing.T) {
 			expect(t, clients[0], "2", "HSET", key, "a", 1, "b", 2)
 			expect(t, clients[0], "hashtable", "OBJECT", "ENCODING", key)
 		}
-		before := c.storedSettings()
+		before := c.Snapshot().Settings
 		// Node-local settings are not propagated.
 		expect(t, clients[1], "OK", "CONFIG", "SET", "loglevel", "debug")
 		if get(0, "loglevel") != "warning" || get(1, "loglevel") != "debug" ||
-			!slices.Equal(before, c.storedSettings()) {
-			t.Errorf("loglevel was propagated to other nodes or the catalog: %q", c.storedSettings())
+			!slices.Equal(before, c.Snapshot().Settings) {
+			t.Errorf("loglevel was propagated to other nodes or the catalog: %q", c.Snapshot().Settings)
 		}
 		// CONFIG SET is all-or-nothing, whether the invalid setting is local or cluster-wide.
 		for _, wrong := range [][]any{
@@ -123,14 +60,14 @@ func TestClusterWideSettings(t *testing.T) {
 				t.Errorf("CONFIG SET %v: %s", wrong, got)
 			}
 		}
-		c.failWith(context.DeadlineExceeded)
+		c.FailWith(context.DeadlineExceeded)
 		if got := do(t, clients[1], "CONFIG", "SET", "timeout", 5, "loglevel", "notice"); !strings.HasPrefix(got,
 			"TRYAGAIN ") {
 			t.Errorf("with an unavailable catalog: got %s, want TRYAGAIN", got)
 		}
-		c.failWith(nil)
-		if get(1, "timeout") != "77" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.storedSettings()) {
-			t.Errorf("a rejected CONFIG SET changed a setting: %q", c.storedSettings())
+		c.FailWith(nil)
+		if get(1, "timeout") != "77" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.Snapshot().Settings) {
+			t.Errorf("a rejected CONFIG SET changed a setting: %q", c.Snapshot().Settings)
 		}
 		expect(t, clients[2], "OK", "CONFIG", "SET", "timeout", 5, "loglevel", "notice")
 		if get(0, "timeout") != "5" || get(2, "loglevel") != "notice" || get(0, "loglevel") != "warning" {
@@ -150,7 +87,7 @@ func TestClusterWideSettings(t *testing.T) {
 func TestScriptsInTheCatalog(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
-	c := useSharedCatalog(t, nodes)
+	c := laggingCatalog(nodes)
 	const body = "return 7"
 	expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
 	if _, ok := c.Script(sha(body)); !ok {
@@ -161,11 +98,11 @@ func TestScriptsInTheCatalog(t *testing.T) {
 	}
 	expect(t, clients[1], "[1]", "SCRIPT", "EXISTS", sha(body))
 	expect(t, clients[2], "7", "EVALSHA", sha(body), 0)
-	c.failWith(fmt.Errorf("no leader"))
+	c.FailWith(fmt.Errorf("no leader"))
 	expect(t, clients[0], sha("return 8"), "SCRIPT", "LOAD", "return 8")
 	expect(t, clients[2], "8", "EVALSHA", sha("return 8"), 0)
 	expect(t, clients[0], "ERR no leader", "SCRIPT", "FLUSH")
-	c.failWith(nil)
+	c.FailWith(nil)
 	expect(t, clients[1], "OK", "SCRIPT", "FLUSH")
 	expect(t, clients[2], noScript, "EVALSHA", sha(body), 0)
 }
@@ -175,7 +112,7 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
-		useSharedCatalog(t, nodes)
+		laggingCatalog(nodes)
 		ctx := t.Context()
 		victim := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, PoolSize: 1,
 			ClientName: "victim", ReadTimeout: clusterTimeout})

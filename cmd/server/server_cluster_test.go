@@ -159,15 +159,13 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 		waitUntil(t, "the script to end", func() bool { return do(t, clients[1], "SCRIPT", "KILL") == notBusy })
 	}
 	// SCRIPT KILL stops scripts that exceed the busy threshold before any others.
-	for _, c := range clients {
-		expect(t, c, "OK", "CONFIG", "SET", "busy-reply-threshold", 0)
-	}
+	configureAll(t, nodes, "busy-reply-threshold", "0")
 	spared, slow := make(chan error), make(chan error)
 	go func() { spared <- clients[1].Eval(context.Background(), endless, nil).Err() }()
 	waitUntil(t, "the first script to start", func() bool {
 		return nodes[1].Coordinator.Env.ScriptTracker.KillSlow(saga.EvalScript).Running == 1
 	})
-	expect(t, clients[2], "OK", "CONFIG", "SET", "busy-reply-threshold", 1)
+	configureAll(t, nodes[2:], "busy-reply-threshold", "1")
 	go func() { slow <- clients[2].Eval(context.Background(), endless, nil).Err() }()
 	waitUntil(t, "the second script to become busy", nodes[2].Coordinator.Env.ScriptTracker.Busy)
 	expect(t, clients[0], "OK", "SCRIPT", "KILL")

@@ -20,7 +20,7 @@ import (
 // loadSettings builds the node's runtime settings from cfg.
 func (n *Node) loadSettings(cfg *Config) error {
 	n.files = filebudget.Plan(filebudget.Needs{
-		Loops: cfg.Loops, Disk: n.storage.Durable(), Peers: cfg.Cluster != nil,
+		Loops: cfg.Loops, Disk: n.storage.Durable(), Peers: !cfg.Cluster.Isolated,
 		Console: cfg.Console.Port != 0, TLS: n.listeners.UsesTLS(),
 	})
 	maxClients, err := n.files.MaxClients(int64(cfg.MaxClients), n.log)

@@ -37,7 +37,6 @@ type memberParts struct {
 	replication *replication.Manager
 	handoff     *lifecycle.Member
 	incarnation uint64
-	isolated    bool
 }
 
 // member returns the components of a cluster member, or nil if the node has not joined a cluster. It may be called from
@@ -64,8 +63,7 @@ func (n *Node) awaitRecoveryPoint(ctx context.Context) error {
 	return nil
 }
 
-// openShards opens the node's shards and resumes recovered transactions. A cluster member then starts following the
-// catalog. libraries is nil if the node is not in a cluster.
+// openShards opens the node's shards, resumes recovered transactions, and starts following the catalog.
 func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	observers := shardtable.Observers{Effects: n.hub, Tracking: &n.tracker.Tracking}
 	slots := cfg.initialSlots()
@@ -75,8 +73,10 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	if err := n.Coordinator.Open(slots, n.saver.TakeKeyspaces(), observers); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
-	if n.cluster == nil {
+	if c, ok := n.catalog.(TestCatalog); ok {
 		n.movers = n.newMovers(cfg.Test.MoveCommitter, nil)
+		n.membership.SetJoined(c)
+		c.Run(subscriber{n, libraries})
 		return nil
 	}
 	m := n.assembleMember(cfg, libraries)
@@ -95,7 +95,7 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 // assembleMember creates the components that need both the cluster and the shards.
 func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberParts {
 	c, env, topo := cfg.Cluster, n.Coordinator.Env, n.cluster.Topology()
-	m := &memberParts{isolated: c.Isolated}
+	m := &memberParts{}
 	if me := topo.LocalMember(); me != nil {
 		m.incarnation = me.Incarnation
 	}
@@ -173,8 +173,14 @@ func (s subscriber) Apply(prev, next cluster.Snapshot) {
 	if first || next.SettingsEpoch != prev.SettingsEpoch {
 		s.n.adoptClusterSettings(next.Settings)
 	}
-	if next.Topology != prev.Topology {
+	// This precedes the topology, because SCRIPT FLUSH replies once the topology has reached the epoch of the flush.
+	if !first && next.FlushEpoch != prev.FlushEpoch {
+		s.n.Coordinator.Env.Scripts.Flush()
+	}
+	if next.Functions != prev.Functions {
 		s.libraries.Install(next.Functions)
+	}
+	if next.Topology != prev.Topology {
 		s.n.ApplyTopology(next.Topology)
 		if !first {
 			s.n.audit.MembersChanged(prev.Topology, next.Topology)
@@ -184,9 +190,6 @@ func (s subscriber) Apply(prev, next cluster.Snapshot) {
 		if was, known := prev.Suspected[number]; !known || was != next.Suspected[number] {
 			s.n.peers.Suspect(number, next.Suspected[number])
 		}
-	}
-	if !first && next.FlushEpoch != prev.FlushEpoch {
-		s.n.Coordinator.Env.Scripts.Flush()
 	}
 }
 
@@ -250,10 +253,10 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	}
 }
 
-// DescribeCluster returns a one-line description of the node's cluster, or "" if the node is standalone.
+// DescribeCluster returns a one-line description of the node's cluster, or "" if the node is isolated.
 func (n *Node) DescribeCluster() string {
 	m := n.member()
-	if m == nil || m.isolated {
+	if m == nil || m.Isolated() {
 		return ""
 	}
 	return m.Describe()

@@ -18,12 +18,7 @@ func TestClusterWideSlowlog(t *testing.T) {
 	if err := clients[0].SlowLogGet(ctx, 1).Err(); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range clients { // there is no catalog to propagate the settings
-		if err := c.Do(ctx, "CONFIG", "SET", "latency-monitor-threshold", 900, "slowlog-log-slower-than",
-			900000).Err(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	expect(t, clients[0], "OK", "CONFIG", "SET", "latency-monitor-threshold", 900, "slowlog-log-slower-than", 900000)
 	seconds := []string{"1", "1.0", "1.00"}
 	for i, c := range clients {
 		limits := *nodes[i].Server.Admission.Limits()

@@ -15,12 +15,8 @@ func clientTarget(l *gateway.ListenInfo, cfg *Config) suggest.Target {
 		return suggest.Target{Socket: l.Socket}
 	}
 	t := suggest.Target{Host: l.Hosts[0], Port: l.Port}
-	anyAddress := net.ParseIP(t.Host).IsUnspecified()
-	switch {
-	case cfg.Cluster != nil && (anyAddress || slices.Contains(l.Hosts, cfg.Cluster.Host)):
+	if net.ParseIP(t.Host).IsUnspecified() || slices.Contains(l.Hosts, cfg.Cluster.Host) {
 		t.Host = cfg.Cluster.Host
-	case anyAddress:
-		t.Host = "127.0.0.1"
 	}
 	if l.Port == 0 {
 		t.Port, t.TLS, t.Files = l.TLSPort, true, cfg.ClientFiles

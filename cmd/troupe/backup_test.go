@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -10,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -69,14 +68,8 @@ func TestSnapshotErrorAdvice(t *testing.T) {
 func TestBackupAfterLoss(t *testing.T) {
 	cluster := &fakeCluster{st: &control.ClusterStatus{Losses: []control.LossStatus{{ID: 1, Shards: 1}}}}
 	// startTestNode would also fake the topology, which makes the shards unavailable.
-	cfg := server.DefaultConfig()
-	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops, cfg.Logger = 0, true, 4, 1, slog.New(slog.DiscardHandler)
-	node, err := server.Start(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer node.Stop()
-	cluster.Settings = node.Settings
+	node := servertest.Start(t, new(servertest.Catalog).Install)
+	cluster.Cluster = node.Server.Membership.Cluster()
 	node.Server.Membership.SetJoined(cluster)
 	expectText(t, "WARNING: this backup follows an unacknowledged data loss",
 		"backup", filepath.Join(t.TempDir(), "dump.rdb"), "--port", strconv.Itoa(node.Addr().Port))

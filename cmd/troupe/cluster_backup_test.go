@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
 )
 
-// TestBackupsAreVisible follows two standalone nodes that back up to one archive, of which the second is fenced.
+// TestBackupsAreVisible follows two isolated nodes that back up to one archive, of which the second is fenced.
 func TestBackupsAreVisible(t *testing.T) {
 	var store objectstoretest.Memory
 	start := func() (*server.Node, *servertest.Client) {
@@ -105,6 +105,5 @@ func TestUnsetChecksBackupURL(t *testing.T) {
 	})
 	c := servertest.Dial(t, node)
 	c.Expect("CONFIG SET backup-url "+t.TempDir(), "+OK")
-	node.Server.Membership.SetJoined(&fakeCluster{st: &control.ClusterStatus{}})
 	c.Match("TROUPE UNSET backup-url", "^-ERR backup-url cannot be unset.* /dev/null/archive")
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/control/controltest"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -212,7 +212,7 @@ func TestStatusGroupsAdjacentShards(t *testing.T) {
 // fakeCluster is a control.Cluster that records the calls made to it. During a drain, each status request moves one
 // shard off the node; once the node is empty, the next request transfers its vote.
 type fakeCluster struct {
-	controltest.Idle
+	control.Cluster
 	mu    sync.Mutex
 	st    *control.ClusterStatus
 	calls []string
@@ -284,12 +284,24 @@ func (f *fakeCluster) Split(_ context.Context, shard int, to topology.MemberNumb
 	return f.record("split %d to %d", shard, to)
 }
 
+// testCluster is a fakeCluster, or a type that embeds one.
+type testCluster interface {
+	control.Cluster
+	wrap(base control.Cluster)
+}
+
+// wrap makes base handle the methods that f does not define.
+func (f *fakeCluster) wrap(base control.Cluster) { f.Cluster = base }
+
 // startTestNode starts an in-process node and returns its port. If c is not nil, the node uses it as its cluster.
-func startTestNode(t *testing.T, c control.Cluster, change ...func(*server.Config)) string {
+func startTestNode(t *testing.T, c testCluster, change ...func(*server.Config)) string {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 1
 	cfg.Logger = slog.New(slog.DiscardHandler)
+	if c != nil {
+		new(servertest.Catalog).Install(&cfg)
+	}
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -299,9 +311,7 @@ func startTestNode(t *testing.T, c control.Cluster, change ...func(*server.Confi
 	}
 	t.Cleanup(node.Stop)
 	if c != nil {
-		if f, ok := c.(*fakeCluster); ok {
-			f.Settings = node.Settings
-		}
+		c.wrap(node.Server.Membership.Cluster())
 		node.Server.Membership.SetJoined(c)
 		topo := *node.Server.Topology.Load()
 		topo.Epoch, topo.Members = 2, nil
@@ -372,10 +382,8 @@ func TestClusterErrors(t *testing.T) {
 			"node has (187497 at the last count)."},
 		{"remove node-1", port, "can be removed only when it is down"},
 		{"stop", port, "no log in a --dir: node-1, node-2, node-3. To keep the keys, send SIGTERM"},
-		{"stop --yes", isolatedPort, "stop it with SHUTDOWN"},
 		{"move x node-1", port, `"x" is not a shard number`},
 		{"move 99 node-1", port, "no such shard"},
-		{"rebalance", isolatedPort, "this node is isolated"},
 		{"move 1", port, "move: expected SHARD NODE"},
 	} {
 		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.args), "--port", c.port)...)

@@ -126,17 +126,11 @@ var conditionalFlags = []struct {
 }{
 	{
 		names: []string{
-			"cluster", "name", "zone", "gossip-port", "actor-port", "peer-port", "auto-split", "auto-split-size",
-		},
-		reason:  "the node is isolated, so it is not part of a cluster",
-		applies: func(value func(string) string) bool { return value("isolated") != "true" || usesChangeLog(value) },
-	},
-	{
-		names: []string{
+			"zone", "gossip-port", "actor-port", "peer-port",
 			"advertise", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure", "replace-after", "rebalance-min-ops",
 			"placement", "replica-spread", "cluster-secret", "cluster-secret-file",
 		},
-		reason:  "the node is isolated, so it is not part of a cluster",
+		reason:  "the node is isolated, so there are no other nodes",
 		applies: func(value func(string) string) bool { return value("isolated") != "true" },
 	},
 	{

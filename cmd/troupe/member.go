@@ -20,7 +20,7 @@ import (
 // memberFlags holds the flags that configure cluster membership.
 type memberFlags struct {
 	server.ClusterConfig
-	isolated, insecure bool
+	insecure           bool
 	secret, secretFile string
 	tlsDir             string
 	cert, key, ca      string
@@ -60,7 +60,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&m.Witness, "witness", false,
 		"vote without storing keys\nwith a witness on a third machine, a two-node cluster survives the loss of "+
 			"either node. A witness uses about 15 MB and forwards client commands like any other node")
-	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node that neither joins a cluster nor can be joined")
+	f.BoolVar(&m.Isolated, "isolated", false, "run as a cluster of one node, which opens no ports for other nodes")
 	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "bootstrap-from", "name", "zone", "dir",
 		"allow-ephemeral", "shards", "key-patterns", "replication-factor", "witness", "isolated")
 
@@ -112,13 +112,9 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 		return err
 	}
 	cfg.ClientFiles = clientFiles(cfg, m.tlsDir)
-	if m.isolated {
-		if err := m.checkIsolated(); err != nil || m.Dir == "" || cfg.Dump.NoLog {
-			return err
-		}
-		// The change log depends on the catalog, so a durable standalone node runs as a one-node cluster. Its
-		// node-to-node ports listen only on the loopback interface.
-		m.Isolated, m.Host = true, "127.0.0.1"
+	if m.Isolated {
+		m.Host, cfg.Cluster = "", &m.ClusterConfig
+		return cmp.Or(m.checkIsolated(), m.check())
 	}
 	if err := m.check(); err != nil {
 		return err
@@ -145,9 +141,6 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	}
 	c.JoinOptions = m.joinOptions(cfg, cmd.Flags(), loopback)
 	cfg.Cluster = &c
-	if c.Isolated { // An isolated node keeps the zero Secret, with which no other process can authenticate.
-		return nil
-	}
 	// Setting both --gossip-port and --join turns off discovery by other nodes on this machine.
 	c.Discoverable = len(c.Join) == 0 || !cmd.Flags().Changed("gossip-port")
 	c.Secret, err = m.loadSecret(cmd.Flags())

@@ -165,7 +165,7 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		}
 		started(&cfg, node)
 		notifySystemd("READY=1\nSTATUS=Serving clients.")
-		witness := cfg.Cluster != nil && cfg.Cluster.Witness
+		witness := cfg.Cluster.Witness
 		gc := gcpolicy.Start(node.Server.Clock, gcpolicy.Readings{
 			CommandCount: node.CommandCount, UsedMemory: node.Memory.Used,
 			ScriptMemory: node.Coordinator.Env.Scripts.UsedMemory,

@@ -17,9 +17,9 @@ const noSave = `""`
 // dumpName is Redis's default name for the snapshot file.
 const dumpName = "dump.rdb"
 
-// configureSnapshots configures where and when the node saves snapshots. dir and save are the values of --dir and
-// --save, and saveExplicit is true if the user set --save.
-func configureSnapshots(cfg *server.Config, dir, save string, saveExplicit bool) error {
+// configureSnapshots configures where and when the node saves snapshots. save is the value of --save, and saveExplicit
+// is true if the user set it.
+func configureSnapshots(cfg *server.Config, save string, saveExplicit bool) error {
 	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {
 		save = ""
@@ -29,15 +29,15 @@ func configureSnapshots(cfg *server.Config, dir, save string, saveExplicit bool)
 			`for none`, terminal.Quote(save))
 	}
 	cfg.Dump.Load = save != ""
-	if cfg.Cluster != nil && cfg.Cluster.Dir != "" {
+	if cfg.Cluster.Dir != "" {
 		cfg.Dump.Dir = cfg.Cluster.Dir
 		if saveExplicit || cfg.Dump.NoLog {
 			cfg.Dump.Save = save
 		}
 		return nil
 	}
-	cfg.Dump.NoLog, cfg.Dump.DirExplicit = false, dir != ""
-	dir, err := filepath.Abs(dir) // Without --dir, this is the working directory.
+	cfg.Dump.NoLog = false
+	dir, err := filepath.Abs(".")
 	if err != nil {
 		return fmt.Errorf("find the working directory for %s: %w", dumpName, err)
 	}
@@ -48,11 +48,11 @@ func configureSnapshots(cfg *server.Config, dir, save string, saveExplicit bool)
 // describePersistence returns the banner text that says what happens to the data when the node stops.
 func describePersistence(cfg *server.Config) string {
 	switch {
-	case cfg.Cluster != nil && cfg.Cluster.Witness:
+	case cfg.Cluster.Witness:
 		return "none; a witness only votes, and forwards client commands to the data nodes"
-	case cfg.Cluster != nil && cfg.Cluster.Dir != "" && !cfg.Dump.NoLog:
+	case cfg.Cluster.Dir != "" && !cfg.Dump.NoLog:
 		return "persisted in " + cfg.Cluster.Dir
-	case cfg.Cluster != nil && cfg.Cluster.Dir != "" && cfg.Dump.Save != "":
+	case cfg.Cluster.Dir != "" && cfg.Dump.Save != "":
 		return "saved to " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) +
 			", which is loaded only if this node restarts alone. A crash loses later changes, " +
 			"or this node's share of the keys in a multi-node cluster. Use --appendonly yes for durability"

@@ -78,12 +78,10 @@ func (n *nodeOptions) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) 
 			return fmt.Errorf("find the working directory for --appendonly yes: %w", err)
 		}
 	}
-	if m.Dir != "" && (hasFile || m.isolated) {
+	if m.Dir != "" && hasFile {
 		if err := os.MkdirAll(m.Dir, 0o700); err != nil {
 			return fmt.Errorf("--dir: %w", err)
 		}
-	}
-	if m.Dir != "" && hasFile {
 		if err := os.Chdir(m.Dir); err != nil {
 			return fmt.Errorf("--dir: %w", err)
 		}
@@ -123,7 +121,7 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 	if err := n.member.apply(cfg, cmd); err != nil {
 		return err
 	}
-	err := configureSnapshots(cfg, n.member.Dir, n.save, flags.Changed("save"))
+	err := configureSnapshots(cfg, n.save, flags.Changed("save"))
 	// Redis loads its snapshot even without save points.
 	cfg.Dump.Load = cfg.Dump.Load || setInConfigFile(flags.Lookup("save"))
 	return err

@@ -65,7 +65,6 @@ func usesClusterTLS(cfg *server.Config) bool {
 // nodeTLS returns the options for TLS between nodes, or nil if it is off.
 func (m *memberFlags) nodeTLS(cfg *server.Config) (*certs.NodeOptions, error) {
 	switch {
-	case m.isolated:
 	case m.cert != "" || m.key != "" || m.ca != "":
 		return &certs.NodeOptions{CertFile: m.cert, KeyFile: m.key, CAFile: m.ca, Name: m.tlsName}, m.checkTLSFiles()
 	case usesClusterTLS(cfg):

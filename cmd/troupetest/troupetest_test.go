@@ -120,3 +120,19 @@ func TestNodeLeavesNothingBehind(t *testing.T) {
 		}
 	}
 }
+
+// cleanupRecorder records the function that is passed to Cleanup.
+type cleanupRecorder struct {
+	testing.TB
+	stop func()
+}
+
+func (c *cleanupRecorder) Cleanup(f func()) { c.stop = f }
+
+func BenchmarkStartAndStop(b *testing.B) {
+	for b.Loop() {
+		c := &cleanupRecorder{TB: b}
+		troupetest.Start(c)
+		c.stop()
+	}
+}

@@ -19,6 +19,8 @@ const retryInterval = 100 * time.Millisecond
 // Cluster represents this node's membership in a cluster. Its state is divided among the components below. Each
 // component depends only on the ones listed before it.
 type Cluster struct {
+	SharedState
+
 	opts       *Options
 	self       *localNode
 	tasks      *taskGroup
@@ -112,6 +114,7 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft,
 		reports: c.reports, sealer: c.sealer,
 	}
+	c.SharedState = SharedState{c.proposer.propose}
 	c.leader = &leader{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft,
 		lease: c.lease, planner: c.planner, reports: c.reports, proposer: c.proposer,
@@ -191,6 +194,12 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	}
 	if c.opts.Dir != "" {
 		c.tasks.start(c.data.recordKeyCounts)
+	}
+	if c.opts.Isolated {
+		// There is no lease to wait for. Recording the term, which otherwise precedes the first lease, makes the
+		// topology newer than topology.SingleNode.
+		_, err := c.Propose(ctx, catalog.NewLead(c.raft.status().Term))
+		return err
 	}
 	return c.joiner.awaitLease(ctx)
 }

@@ -35,6 +35,9 @@ type discovery struct {
 // run finds other nodes, and reports whether this node should bootstrap the cluster. If the node is already a member,
 // the search continues after run returns, until searchCtx is done.
 func (d *discovery) run(ctx, searchCtx context.Context) (bootstrap bool, err error) {
+	if d.opts.Isolated {
+		return d.net.clusterID() == "", nil
+	}
 	if d.net.clusterID() != "" {
 		d.rediscover(searchCtx)
 		if err := d.attempts.awaitFirstRound(ctx); len(d.opts.Join) > 0 && allRefused(err) {

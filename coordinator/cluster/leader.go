@@ -201,6 +201,9 @@ func (l *leader) tick() {
 	var actions []catalog.Action
 	l.store.read(func(s *catalog.State) {
 		l.reports.withView(&st, func(v catalog.View) {
+			if l.opts.Isolated { // The node keeps its lease through a pause, so it must not be marked down.
+				l.leases.Unanswered(s, l.self.id.ID, l.self.incarnation, v.Now)
+			}
 			entries = l.leases.Tick(s, v.Loads, v.Now, v.At)
 			entries = l.appendDurableOffsets(entries, s, v)
 			if l.rebalanceRequested.Swap(false) {

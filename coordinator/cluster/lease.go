@@ -29,18 +29,27 @@ type leaseHolder struct {
 // leaseNow returns the time on the lease clock, in milliseconds.
 func (o *Options) leaseNow() int64 { return o.Clock.Elapsed().Milliseconds() }
 
+// until is like catalog.Lease.Until, except that the lease of an isolated node never expires. The caller must hold
+// h.mu.
+func (h *leaseHolder) until() (at int64, ok bool) {
+	if h.opts.Isolated {
+		return time.Duration(math.MaxInt64).Milliseconds(), true
+	}
+	return h.state.Until()
+}
+
 // valid reports whether this node may serve.
 func (h *leaseHolder) valid() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.state.Valid(h.opts.leaseNow())
+	return h.opts.Isolated || h.state.Valid(h.opts.leaseNow())
 }
 
 // remaining returns the time until the lease expires. It is not positive if the node has no valid lease.
 func (h *leaseHolder) remaining() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	until, ok := h.state.Until()
+	until, ok := h.until()
 	if !ok {
 		return math.MinInt64
 	}
@@ -51,7 +60,7 @@ func (h *leaseHolder) remaining() time.Duration {
 func (h *leaseHolder) expired() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	until, ok := h.state.Until()
+	until, ok := h.until()
 	return ok && h.opts.leaseNow() > until
 }
 
@@ -60,7 +69,7 @@ func (h *leaseHolder) expired() bool {
 func (h *leaseHolder) longExpired() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	until, ok := h.state.Until()
+	until, ok := h.until()
 	return ok && h.opts.leaseNow() > until+joinRetryInterval.Milliseconds()
 }
 
@@ -113,7 +122,7 @@ func (h *leaseHolder) setAppliedEpoch(epoch uint64) {
 func (h *leaseHolder) publish() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	until, ok := h.state.Until()
+	until, ok := h.until()
 	if !ok {
 		until = 0
 	}

@@ -44,6 +44,9 @@ func (c *Cluster) Leave(ctx context.Context, savesData bool, drainClients func()
 		_ = c.announceDeparture() // If this fails, the other nodes detect the stop as they would a crash.
 		return ShardsRetained, nil
 	}
+	if c.opts.Isolated {
+		return NoSuccessor, nil
+	}
 	err := (&leaver{c: c, savesData: savesData, drainClients: drainClients}).run(ctx)
 	switch {
 	case err == nil:

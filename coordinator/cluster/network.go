@@ -82,8 +82,8 @@ func (n *nodeNetwork) startGossip(origin string) (err error) {
 		Advertise: n.opts.Host, Discoverable: n.opts.Discoverable, Secret: n.opts.Secret,
 		Cluster: n.opts.Cluster, ClusterID: origin, ID: n.self.id.ID, Incarnation: n.self.incarnation,
 		ClientPort: n.opts.ClientPort, ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort, Zone: n.opts.Zone,
-		Witness: n.opts.Witness, Isolated: n.opts.Isolated,
-		Logger: n.opts.Logger, OnChange: n.onGossip,
+		Witness: n.opts.Witness,
+		Logger:  n.opts.Logger, OnChange: n.onGossip,
 	})
 	switch {
 	case err == nil:
@@ -138,17 +138,26 @@ func (n *nodeNetwork) memberAddrs() (addrs []string) {
 	return addrs
 }
 
+// ports implements Cluster.Ports.
+func (n *nodeNetwork) ports() (gossip, actor int) {
+	if n.opts.Isolated {
+		return 0, 0
+	}
+	return n.gossip.Self().GossipPort, n.transport.Port()
+}
+
 // selfMember returns this node's description for a bootstrap or join entry.
 func (n *nodeNetwork) selfMember() catalog.Member {
 	capabilities := topology.Capabilities{Commands: n.opts.Commands, Witness: n.opts.Witness}
 	if n.opts.Disk != nil {
 		capabilities.DiskID = n.opts.Disk.ID()
 	}
+	gossipPort, actorPort := n.ports()
 	return catalog.Member{RaftID: n.self.id.RaftID, Member: topology.Member{
 		ID: n.self.id.ID, Name: n.opts.Name, Zone: n.opts.Zone, Host: n.opts.Host, Incarnation: n.self.incarnation,
 		Capabilities: capabilities,
-		ClientPort:   n.opts.ClientPort, Endpoints: n.opts.Endpoints, GossipPort: n.gossip.Self().GossipPort,
-		ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort,
+		ClientPort:   n.opts.ClientPort, Endpoints: n.opts.Endpoints, GossipPort: gossipPort,
+		ActorPort: actorPort, PeerPort: n.opts.PeerPort,
 	}}
 }
 

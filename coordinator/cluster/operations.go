@@ -136,27 +136,6 @@ func (c *Cluster) Rebalance(ctx context.Context) (moves int, err error) {
 	return len(r.Plan), err
 }
 
-// SetSettings changes cluster-wide settings, given as name-value pairs.
-func (c *Cluster) SetSettings(ctx context.Context, pairs ...string) error {
-	_, err := c.Propose(ctx, catalog.NewSettings(pairs...))
-	return err
-}
-
-// UnsetSettings removes the cluster's values of the named settings.
-func (c *Cluster) UnsetSettings(ctx context.Context, names ...string) error {
-	_, err := c.Propose(ctx, catalog.NewSettingsRemoval(names...))
-	return err
-}
-
-// SwapSettings is a compare-and-swap: it applies newPairs if the cluster's settings match oldPairs. Both hold
-// name-value pairs. It reports whether the swap took place, or the settings already had the new values.
-func (c *Cluster) SwapSettings(ctx context.Context, oldPairs, newPairs []string) (swapped bool, err error) {
-	if _, err = c.Propose(ctx, catalog.NewSettingsSwap(oldPairs, newPairs)); errors.Is(err, catalog.StaleEpoch) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // AdvanceKeyPatterns installs the next version of the key patterns, and reports whether the catalog accepted it. See
 // catalog.NewKeyPatterns.
 func (c *Cluster) AdvanceKeyPatterns(ctx context.Context, next *topology.KeyPatterns, layout uint64) (bool, error) {
@@ -165,18 +144,6 @@ func (c *Cluster) AdvanceKeyPatterns(ctx context.Context, next *topology.KeyPatt
 		return false, nil
 	}
 	return err == nil, err
-}
-
-// LoadScript stores a script in the catalog.
-func (c *Cluster) LoadScript(ctx context.Context, body []byte) error {
-	_, err := c.Propose(ctx, catalog.NewScriptLoad(body))
-	return err
-}
-
-// FlushScripts removes all scripts from the catalog, and returns the resulting catalog epoch.
-func (c *Cluster) FlushScripts(ctx context.Context) (epoch uint64, err error) {
-	r, err := c.Propose(ctx, catalog.NewScriptFlush())
-	return r.Epoch, err
 }
 
 // AcknowledgeLoss acknowledges all data losses up to and including the given ID, so that they are no longer reported.

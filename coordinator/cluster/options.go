@@ -102,7 +102,8 @@ type Disk interface {
 type BootstrapOptions struct {
 	// Witness makes the node a voter that never holds shards. A witness never bootstraps a cluster.
 	Witness bool
-	// Isolated makes the node a single-node cluster: it joins no other node, and no other node can join it.
+	// Isolated makes the node a cluster of one, which opens no ports for other nodes. Its lease never expires,
+	// because no other node could take over its shards.
 	Isolated bool
 	// Slots holds the shards of a new cluster.
 	Slots *topology.Slots
@@ -141,7 +142,7 @@ const (
 
 var errExpect = errors.New("--bootstrap-expect requires --join with the addresses of the expected nodes")
 
-// checkAndSetDefaults validates the options, and fills in the default name and discovery ports.
+// checkAndSetDefaults validates the options, and fills in the default name.
 func (o *Options) checkAndSetDefaults() error {
 	switch {
 	case o.Expect > 0 && len(o.Join) == 0:
@@ -152,9 +153,8 @@ func (o *Options) checkAndSetDefaults() error {
 	if n := o.Slots.Shards(); n < 1 || n > catalog.MaxShards {
 		return fmt.Errorf("cannot use %d shards: the number must be between 1 and %d", n, catalog.MaxShards)
 	}
-	// Avoid the standard discovery ports, because other nodes that probe them would warn about a different secret.
 	if o.Isolated {
-		o.basePort = cmp.Or(o.basePort, firstActorPort-membership.PortSpan)
+		o.Network, o.Bind = network.Unplugged{Network: o.Network}, "127.0.0.1"
 	}
 	o.Name = cmp.Or(o.Name, nodeName(o.Host, o.ClientPort))
 	return nil

@@ -13,10 +13,11 @@ func (c *Cluster) Topology() *topology.Topology { return c.store.topology() }
 // Name returns the node's name.
 func (c *Cluster) Name() string { return c.opts.Name }
 
-// Ports returns the ports for gossip and control messages.
-func (c *Cluster) Ports() (gossip, actor int) {
-	return c.net.gossip.Self().GossipPort, c.net.transport.Port()
-}
+// Isolated returns BootstrapOptions.Isolated.
+func (c *Cluster) Isolated() bool { return c.opts.Isolated }
+
+// Ports returns the ports for gossip and control messages, which are 0 on an isolated node.
+func (c *Cluster) Ports() (gossip, actor int) { return c.net.ports() }
 
 // ShardCount returns the number of shards for which this node is the primary.
 func (c *Cluster) ShardCount() int { return c.store.shardCount() }

@@ -13,7 +13,7 @@ type Snapshot struct {
 	// Topology is replaced only by one with a higher epoch. Its leader and voters may therefore be out of date;
 	// Cluster.Topology returns the current values.
 	Topology  *topology.Topology
-	Functions *catalog.Functions // the function libraries at the epoch of Topology
+	Functions *catalog.Functions // the function libraries at the epoch of Topology or a later one
 	// Settings holds the cluster's settings as name-value pairs. They last changed at SettingsEpoch.
 	Settings      []string
 	SettingsEpoch uint64
@@ -21,6 +21,14 @@ type Snapshot struct {
 	FlushEpoch uint64
 	// Suspected has an entry for each other member, which is true if this node suspects that the member is down.
 	Suspected map[topology.MemberNumber]bool
+}
+
+// ReadSharedState updates the fields that are independent of the topology, in a snapshot that is not yet published.
+func (next *Snapshot) ReadSharedState(s *catalog.State) {
+	if next.Settings == nil || s.SettingsEpoch() != next.SettingsEpoch {
+		next.Settings, next.SettingsEpoch = settingPairs(s), s.SettingsEpoch()
+	}
+	next.Functions, next.FlushEpoch = s.Functions(), s.FlushEpoch()
 }
 
 // Subscriber is the part of a node that serves clients, as the cluster sees it. Calls to one method do not overlap,

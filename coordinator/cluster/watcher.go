@@ -66,16 +66,9 @@ func (w *catalogWatcher) publish() {
 	prev, next := w.applied, w.applied
 	isNewer := prev.Topology == nil || topo.Epoch > prev.Topology.Epoch
 	// The rest is read after the topology, so that a lease is never used with outdated ACL users.
-	w.store.read(func(s *catalog.State) {
-		if isNewer {
-			next.Topology, next.Functions = topo, s.Functions()
-		}
-		if prev.Topology == nil || s.SettingsEpoch() != prev.SettingsEpoch {
-			next.Settings, next.SettingsEpoch = settingPairs(s), s.SettingsEpoch()
-		}
-		next.FlushEpoch = s.FlushEpoch()
-	})
+	w.store.read(next.ReadSharedState)
 	if isNewer {
+		next.Topology = topo
 		w.recordCluster(prev.Topology, topo)
 		if w.handleRemoval(prev.Topology, topo) {
 			w.opts.Logger.Error(errRemoved.Error())

@@ -22,8 +22,8 @@ type Lease struct {
 	end   atomic.Int64 // like until, but the time of the revocation if the lease has been revoked
 }
 
-// NewLease returns a lease that does not expire unless Renew is called, because a node that is not in a cluster needs
-// nobody's permission to serve.
+// NewLease returns a lease that does not expire until Renew is called, so that a node that is still joining replies
+// with LOADING instead of ErrFenced.
 func NewLease(c *clock.Clock) *Lease {
 	l := &Lease{clock: c}
 	l.Renew(math.MaxInt64)

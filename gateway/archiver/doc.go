@@ -1,6 +1,6 @@
 // Package archiver runs a node's part in continuous backup. docs/internals/backup.md describes the whole mechanism.
 //
 // Every node has a Service. It responds to the leader's requests, uploads the changes of the node's shards from their
-// backlogs, and writes their base backups. On the catalog's leader, or on a standalone node, its actor also drives a
+// backlogs, and writes their base backups. On the catalog's leader, its actor also drives a
 // rounds.Leader. No client, lock or event loop ever waits for the store.
 package archiver

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -95,11 +94,8 @@ func (s *Service) ApplySettings(settings config.Backup) {
 }
 
 // Start starts the service. The node's shards must be open, and none may have arrived from another node yet, because it
-// would lose its backlog unless the log is enabled. cluster is nil on a standalone node.
+// would lose its backlog unless the log is enabled.
 func (s *Service) Start(cluster Cluster) error {
-	if cluster == nil {
-		cluster = standalone{s.opts.Shards.Topology, fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64())}
-	}
 	if s.settings.Load().URL != "" {
 		if err := s.responder.enableLog(s.ctx); err != nil {
 			return err
@@ -284,18 +280,4 @@ func verify(ctx context.Context, a *archive.Archive, want uint64) error {
 		return errOtherArchive
 	}
 	return err
-}
-
-// standalone is the Cluster of a node without a catalog. Its data ends with its process, and so does its identity.
-type standalone struct {
-	topology *topology.Store
-	id       string
-}
-
-func (c standalone) Topology() *topology.Topology { return c.topology.Load() }
-func (standalone) Leads() bool                    { return true }
-func (c standalone) Origin() (string, int)        { return c.id, 0 }
-
-func (standalone) Send(context.Context, *topology.Member, []byte) ([]byte, error) {
-	return nil, errors.New("the node is not in a cluster")
 }

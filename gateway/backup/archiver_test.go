@@ -20,7 +20,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
 )
 
-// These tests use a standalone node. The scenarios of bench/sim whose names begin with "backups" cover clusters.
+// These tests use an isolated node. The scenarios of bench/sim whose names begin with "backups" cover clusters.
 
 // fixture is a node that backs up to a store in memory.
 type fixture struct {

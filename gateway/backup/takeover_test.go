@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
 )
 
-// startSimulated starts a standalone node with a network and a clock of its own, in a synctest bubble.
+// startSimulated starts an isolated node with a network and a clock of its own, in a synctest bubble.
 func startSimulated(t *testing.T, store objectstore.Store) *fixture {
 	host := memnet.New(1, time.Millisecond).AddHost(netip.AddrFrom4([4]byte{127, 77, 0, 1})).Start()
 	node := servertest.Start(t, func(cfg *server.Config) {

@@ -18,7 +18,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/control/controltest"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/commandtest"
 	"github.com/troupedb/troupe/shard/slot"
@@ -26,7 +25,7 @@ import (
 
 // fakeCluster is a control.Cluster that records the operations requested of it.
 type fakeCluster struct {
-	controltest.Idle
+	control.Cluster
 	mu       sync.Mutex
 	calls    []string
 	err      error
@@ -103,7 +102,7 @@ func nodeID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 // startWithFakeCluster starts a node and gives it a fake three-member topology. Member 1 is the node itself, member 2
 // is up, and member 3 is down.
 func startWithFakeCluster(t *testing.T) (*server.Node, *fakeCluster) {
-	node := servertest.Start(t)
+	node := servertest.Start(t, new(servertest.Catalog).Install)
 	topo := node.Server.Topology
 	next := *topo.Load()
 	next.Epoch, next.ClusterID, next.ClusterName, next.Self, next.Leader = 40, nodeID(9), "test", 1, 2
@@ -129,7 +128,7 @@ func startWithFakeCluster(t *testing.T) (*server.Node, *fakeCluster) {
 		{Peer: 2, Up: true, Since: 12},
 		{Peer: 3, Since: 13},
 	}}
-	f.Settings = node.Settings
+	f.Cluster = node.Server.Membership.Cluster()
 	node.Server.Membership.SetJoined(f)
 	return node, f
 }
@@ -356,25 +355,29 @@ func TestTroupeStatus(t *testing.T) {
 func TestIsolatedNodeClusterReplies(t *testing.T) {
 	node := servertest.Start(t)
 	c := servertest.DialAt(t, node.ClusterModeAddr())
-	runID, port := node.Server.RunID, node.ClusterModeAddr().Port
-	c.Expect("CLUSTER MYID", strconv.Quote(runID))
+	id, port := node.Server.Topology.Load().LocalMember().ID, node.ClusterModeAddr().Port
+	c.Expect("CLUSTER MYID", strconv.Quote(id))
 	c.Expect("CLUSTER NODES",
-		strconv.Quote(fmt.Sprintf("%s 127.0.0.1:%d@0 myself,master - 0 0 1 connected 0-16383\n", runID, port)))
-	c.Expect("CLUSTER SLOTS", fmt.Sprintf(`[[:0 :16383 ["127.0.0.1" :%d %q []]]]`, port, runID))
+		strconv.Quote(fmt.Sprintf("%s 127.0.0.1:%d@0 myself,master - 0 0 1 connected 0-16383\n", id, port)))
+	c.Expect("CLUSTER SLOTS", fmt.Sprintf(`[[:0 :16383 ["127.0.0.1" :%d %q []]]]`, port, id))
 	c.Match("CLUSTER INFO", `^"cluster_state:ok\\r\\ncluster_slots_assigned:16384\\r\\ncluster_slots_ok:16384\\r\\n`)
 	c.Expect("CLUSTER LINKS", "[]")
 	for _, s := range []string{"READONLY", "READWRITE", "ASKING", "CLUSTER SAVECONFIG"} {
 		c.Expect(s, "+OK")
 	}
-	c.Match("TROUPE REBALANCE", "^-ERR this node is isolated")
-	c.Match("TROUPE DRAIN "+runID, "^-ERR this node is isolated")
+	c.Expect("TROUPE REBALANCE", ":0")
+	c.Match("TROUPE DRAIN "+id, "^-ERR ")
+	c.Match("CLUSTER MEET 127.0.0.1 1", "^-ERR this node is isolated")
 	c.Do("SET a 1")
 	c.Do("SELECT 3")
 	c.Do("SET b 1")
 	st := statusOf(t, c)
-	if n := st.Node(1); n == nil || n.ID != runID || n.ClientPort != node.Addr().Port || n.ClusterModePort != port ||
+	for end := time.Now().Add(servertest.Timeout); st.Node(1).Keys != 2 && time.Now().Before(end); st = statusOf(t, c) {
+		time.Sleep(10 * time.Millisecond) // The counts come from heartbeats.
+	}
+	if n := st.Node(1); n.ID != id || n.ClientPort != node.Addr().Port || n.ClusterModePort != port ||
 		n.Keys != 2 || n.Shards != 4 {
-		t.Errorf("nodes %+v, want node 1 with the run ID, both client ports, 2 keys and 4 shards", st.Nodes)
+		t.Errorf("nodes %+v, want node 1 with its ID, both client ports, 2 keys and 4 shards", st.Nodes)
 	}
 	shardIndex := node.Coordinator.Shards.Topology.Load().Shard(slot.Of([]byte("a")))
 	if st.Shards[shardIndex].Keys != 1 ||

@@ -87,6 +87,6 @@ func (d *Deps) commands() []session.Command {
 // programs returns the saga programs of all subpackages. The Local field of their call must be a *session.Session.
 func (d *Deps) programs() []saga.Command {
 	return slices.Concat(
-		cluster.Programs(d.Settings, d.Archiver, d.Standby), debug.Programs, info.Programs(d.Info), scripting.Programs,
+		cluster.Programs, debug.Programs, info.Programs(d.Info), scripting.Programs,
 	)
 }

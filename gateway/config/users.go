@@ -1,9 +1,6 @@
 package config
 
 import (
-	"context"
-	"maps"
-
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -28,16 +25,4 @@ func UserSettings(s acl.Stored) []string {
 func StoredUsers(setting func(name string) string) acl.Stored {
 	return acl.Stored{Text: setting(catalog.UsersSetting), RequirePass: setting("requirepass"),
 		Superseded: setting(requirepassSuperseded) != ""}
-}
-
-// SwapSettings is like control.Cluster.SwapSettings, for a node that has no catalog or has not joined yet.
-func (s *Store) SwapSettings(_ context.Context, before, after []string) (bool, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := 0; i < len(before); i += 2 {
-		if s.text(before[i]) != before[i+1] {
-			return false, nil
-		}
-	}
-	return true, s.adopt(maps.Clone(s.values), after)
 }

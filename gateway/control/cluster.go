@@ -76,6 +76,8 @@ type Cluster interface {
 
 	// Links returns the connections between this node and its peers. It does not block.
 	Links() []PeerLink
+	// Isolated reports whether the node is a cluster of one that no other node can join.
+	Isolated() bool
 	// JoinCommand returns the command line that adds a node to the cluster, or "" if this node is isolated.
 	JoinCommand() string
 	// RecentSplits returns the result of SplitHistory.Recent.

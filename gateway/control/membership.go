@@ -1,6 +1,13 @@
 package control
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// ErrJoining is the error of an operation that needs the catalog before the node has joined its cluster.
+const ErrJoining reply.Error = "LOADING This node is joining its cluster"
 
 // Membership tells whether the node has joined its cluster. It is safe for concurrent use, and its zero value
 // represents a node that has not.
@@ -20,8 +27,7 @@ func (m *Membership) SetWaiting(r Recoverer) { m.waiting.Store(&r) }
 // SetJoined records that the node is a member of c.
 func (m *Membership) SetJoined(c Cluster) { m.joined.Store(&c) }
 
-// Cluster returns the cluster that the node has joined. It returns nil while the node is joining, and on a node that
-// runs without a catalog.
+// Cluster returns the cluster that the node has joined, or nil while the node is joining.
 func (m *Membership) Cluster() Cluster {
 	if c := m.joined.Load(); c != nil {
 		return *c

@@ -23,9 +23,6 @@ type Command struct {
 	// none. A transaction does that work on its own goroutine before it calls Run, which finds the result in
 	// saga.Tx.Prepared.
 	Prepare func(srv *Server, args [][]byte) (work func() any)
-	// Async is true if the command replies asynchronously even on a node without peers, so a transaction must always
-	// postpone it.
-	Async bool
 	// ClusterWide reports whether the command involves all nodes when it is given these arguments. If ClusterWide is
 	// nil, a command with ForPeer always does.
 	ClusterWide func(args [][]byte) bool

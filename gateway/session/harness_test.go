@@ -49,12 +49,14 @@ func newTestClusterWithPorts(
 	for i := range tc.topo.Assignments {
 		tc.topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 1}
 	}
+	var catalog servertest.Catalog
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
 			t.Fatal(err)
 		}
 		cfg := servertest.Config(t)
+		catalog.Install(&cfg)
 		cfg.Shards, cfg.PeerListener, cfg.Portable = testShards, l, portable
 		cfg.ColdKeys = -1 // enables prefetching even with few keys
 		for _, f := range change {

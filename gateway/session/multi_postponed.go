@@ -1,8 +1,6 @@
 package session
 
 import (
-	"slices"
-
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -26,19 +24,9 @@ func (srv *Server) isClusterWide(cmd *command.Info, args [][]byte) bool {
 	return c.ForPeer != nil && (c.ClusterWide == nil || c.ClusterWide(args))
 }
 
-// postpone returns the commands of a transaction that involve all nodes and must run after it. A node that is not in
-// a cluster has no peers to wait for, so it postpones them only if one of them is asynchronous, writes, or is an ACL
-// command. That is because function libraries and ACL users must not change while the transaction can still be rolled
-// back.
+// postpone returns the commands of a transaction that involve all nodes and must run after it.
 func (t *transaction) postpone(queue []saga.Queued) (postponedCmds []postponed) {
 	s := t.s
-	mustPostpone := func(q saga.Queued) bool {
-		return q.Cmd.Route == command.RouteLocal &&
-			(q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd) || s.Server.commands[q.Cmd.ID].Async)
-	}
-	if s.Server.Membership.Cluster() == nil && len(s.Server.Peers()) == 0 && !slices.ContainsFunc(queue, mustPostpone) {
-		return nil
-	}
 	for i := range queue {
 		if q := &queue[i]; q.Cmd.Route == command.RouteLocal && s.Server.isClusterWide(q.Cmd, q.Args) {
 			postponedCmds = append(postponedCmds,

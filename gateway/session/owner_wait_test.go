@@ -120,10 +120,7 @@ func TestInterruptedWaits(t *testing.T) {
 func TestWaitOnOwnerChecksPermissions(t *testing.T) {
 	tc := newTestCluster(t, 2, false)
 	admin, worker, key := tc.dial(1), tc.dial(0), keyInShard(1, 1)
-	setUser := func(rules string) { // These nodes have no catalog through which they would share their users.
-		tc.dial(0).expect("ACL SETUSER u "+rules, "+OK")
-		admin.expect("ACL SETUSER u "+rules, "+OK")
-	}
+	setUser := func(rules string) { admin.expect("ACL SETUSER u "+rules, "+OK") }
 	setUser("on nopass ~* &* +@all")
 	worker.expect("AUTH u x", "+OK", "BLPOP "+key+" 0", "")
 	tc.awaitWaiters(1)

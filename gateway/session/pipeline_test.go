@@ -55,11 +55,9 @@ func TestRoundTripsOfPipelines(t *testing.T) {
 	t.Parallel()
 	// With several loops, messages and commands would use different connections, which the proxies count separately.
 	tc, proxies := newProxiedCluster(t, 3, func(cfg *server.Config) { cfg.Loops = 1 })
-	c, sha := tc.dial(0), ""
-	for i := range tc.nodes { // Without a catalog, each node has its own scripts and functions.
-		sha = strings.TrimPrefix(tc.dial(i).do("SCRIPT", "LOAD", declaredIncr), "$")
-		tc.dial(i).do("FUNCTION", "LOAD", "REPLACE", incrLibrary)
-	}
+	c := tc.dial(0)
+	sha := strings.TrimPrefix(c.do("SCRIPT", "LOAD", declaredIncr), "$")
+	c.do("FUNCTION", "LOAD", "REPLACE", incrLibrary)
 	const depth = 16
 	anywhere := func(i int) string { return keyInShard(i%testShards, i) }
 	onNode1 := func(i int) string { return keyInShard(1+i%4*3, 100+i%5) }

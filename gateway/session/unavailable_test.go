@@ -56,7 +56,7 @@ func TestKeyInDoubtDoesNotDelayOthers(t *testing.T) {
 }
 
 // Without a log, a transaction in doubt cannot move with its shard, so the move gives up without sealing the shard.
-// This cluster has no catalog to abort the move, so a seal would never be lifted.
+// Nothing aborts the move in this cluster, so a seal would never be lifted.
 func TestKeyInDoubtDoesNotStallMovingShard(t *testing.T) {
 	t.Parallel()
 	tc, _ := newClusterInDoubt(t)

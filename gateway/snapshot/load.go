@@ -104,7 +104,7 @@ func (sv *Saver) TakeKeyspaces() []*keyspace.Keyspace {
 // stored.
 func (sv *Saver) readFunctions() (err error) {
 	sv.functions, err = sv.node.Scripts.ReadLibraries(sv.content.Libraries)
-	if err == nil && sv.opts.Clustered && !functions.Fit(sv.functions) {
+	if err == nil && !functions.Fit(sv.functions) {
 		err = fmt.Errorf("its function libraries exceed %d KiB", catalog.MaxLibraryBytes>>10)
 	}
 	if err != nil {
@@ -115,26 +115,18 @@ func (sv *Saver) readFunctions() (err error) {
 }
 
 // PublishFunctions installs the libraries from the loaded RDB file, if any, for the whole cluster. If the node has an
-// on-disk log and the catalog already holds libraries, the catalog's libraries are newer and are kept. store is nil if
-// the node is not in a cluster.
+// on-disk log and the catalog already holds libraries, the catalog's libraries are newer and are kept.
 func (sv *Saver) PublishFunctions(ctx context.Context, store *functions.Store) error {
-	scripts := sv.node.Scripts
 	if sv.functions == nil {
 		return nil
 	}
-	if store != nil {
-		store.Refresh()
+	store.Refresh()
+	prev := sv.node.Scripts.Functions()
+	if prev.Len()+sv.functions.Len() == 0 || prev.Version > 0 && sv.opts.Storage.Durable() {
+		return nil
 	}
-	switch prev := scripts.Functions(); {
-	case prev.Len()+sv.functions.Len() == 0, prev.Version > 0 && sv.opts.Storage.Durable():
-	case store == nil:
-		scripts.SetFunctions(prev.Version+1, sv.functions)
-	default:
-		swapped, err := store.SwapFunctions(ctx, prev, sv.functions)
-		if !swapped {
-			return fmt.Errorf("store the function libraries from %s: %w",
-				sv.Path(), cmp.Or[error](err, catalog.StaleEpoch))
-		}
+	if swapped, err := store.SwapFunctions(ctx, prev, sv.functions); !swapped {
+		return fmt.Errorf("store the function libraries from %s: %w", sv.Path(), cmp.Or[error](err, catalog.StaleEpoch))
 	}
 	return nil
 }

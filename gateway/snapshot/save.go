@@ -286,7 +286,7 @@ type settingsCatalog interface {
 	SetSettings(ctx context.Context, pairs ...string) error
 }
 
-// publishTo is like publish, for the given catalog. catalog is nil if the node is not in a cluster.
+// publishTo is like publish, for the given catalog. catalog is nil while the node is joining.
 func (sv *Saver) publishTo(ctx context.Context, catalog settingsCatalog, pairs ...string) {
 	if catalog != nil {
 		ctx, cancel := context.WithTimeout(ctx, publishTimeout)

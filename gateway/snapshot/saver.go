@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/coordinator/cluster/notice"
 	"github.com/troupedb/troupe/coordinator/script"
@@ -70,8 +69,6 @@ type SaverOptions struct {
 	Dir, Name string
 	// Load makes the node load the file if it bootstraps a cluster.
 	Load bool
-	// Clustered is true if the node is going to join a cluster.
-	Clustered bool
 
 	Snapshots *Service
 	Started   time.Time // when the node started, by its clock
@@ -99,26 +96,21 @@ func (sv *Saver) ApplySettings(p *config.Persistence) { sv.settings.Store(p) }
 // Cancel interrupts background work without waiting for it; see Stop.
 func (sv *Saver) Cancel() { sv.cancel() }
 
-// BeginRun must be called before the node serves clients. c is the cluster that the node has joined, or nil. BeginRun
-// removes the temporary files of interrupted saves. If the node loaded its file or has no cluster, it also records that
-// a new run (see dump.Origin) has begun and that there are no unsaved changes.
-func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
+// BeginRun must be called after the node has joined its cluster, and before it serves clients. It removes the temporary
+// files of interrupted saves. If the node loaded its file, it also records that a new run (see dump.Origin) has begun
+// and that there are no unsaved changes.
+func (sv *Saver) BeginRun(ctx context.Context, catalog settingsCatalog, topo *topology.Topology) {
 	if sv.file == nil {
 		return
 	}
 	if err := sv.file.RemoveAbandoned(); err != nil {
 		sv.opts.Logger.Warn("cannot remove the temporary file of an interrupted save", "error", err)
 	}
-	if sv.ancestors == nil && c != nil {
+	if sv.ancestors == nil {
 		return
 	}
-	var catalog settingsCatalog
-	losses := int64(0)
-	if c != nil {
-		catalog, losses = c, LossMarker(c.Topology())
-	}
 	last := config.SaveRecord{Changes: sv.node.Scripts.Functions().Version}
-	sv.publishTo(ctx, catalog, append(sv.lineageSetting(losses), config.LastSave, last.String())...)
+	sv.publishTo(ctx, catalog, append(sv.lineageSetting(LossMarker(topo)), config.LastSave, last.String())...)
 }
 
 // Stop cancels background work and waits for it to finish. Call it only after peer requests have stopped arriving.

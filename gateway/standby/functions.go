@@ -50,12 +50,7 @@ func (j *job) adoptFunctions(ctx context.Context, state *archive.State) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
 	defer cancel()
-	var swapped bool
-	if c := j.node.Membership.Cluster(); c != nil {
-		swapped, err = c.SwapFunctions(ctx, current, next)
-	} else {
-		swapped = j.node.Scripts.SetFunctions(current.Version+1, next)
-	}
+	swapped, err := j.node.Membership.Cluster().SwapFunctions(ctx, current, next) // Jobs run only on members.
 	if err == nil && !swapped {
 		return errConflict
 	}

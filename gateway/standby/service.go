@@ -129,7 +129,7 @@ type term struct {
 
 func (s *Service) currentTerm() term {
 	source, topo := s.source(), s.node.Topology.Load()
-	if source == nil || s.node.Membership.Cluster() != nil && topo.Leader != topo.Self {
+	if source == nil || topo.Leader != topo.Self {
 		return term{}
 	}
 	return term{source.ID, snapshot.LossMarker(topo)}

@@ -30,7 +30,7 @@ func Config(t testing.TB) server.Config {
 	return cfg
 }
 
-// Start starts a node with four shards, after applying the given changes to the result of Config.
+// Start starts a cluster of one with four shards, after applying the given changes to the result of Config.
 func Start(t *testing.T, change ...func(*server.Config)) *server.Node {
 	t.Helper()
 	cfg := Config(t)

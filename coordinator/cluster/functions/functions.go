@@ -7,22 +7,27 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/script"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
+// Catalog is the part of cluster.Cluster that a Store uses.
+type Catalog interface {
+	Propose(context.Context, *catalog.Entry) (catalog.Result, error)
+	Functions() *catalog.Functions
+}
+
 // Store keeps a node's function libraries in sync with the catalog.
 type Store struct {
-	cluster *cluster.Cluster
+	catalog Catalog
 	scripts *script.Engine
 	log     *slog.Logger
 }
 
-// NewStore returns a Store that reads the libraries from c's catalog and installs them in the script engine.
-func NewStore(c *cluster.Cluster, scripts *script.Engine, log *slog.Logger) *Store {
-	return &Store{cluster: c, scripts: scripts, log: log}
+// NewStore returns a Store that reads the libraries from c and installs them in the script engine.
+func NewStore(c Catalog, scripts *script.Engine, log *slog.Logger) *Store {
+	return &Store{catalog: c, scripts: scripts, log: log}
 }
 
 // Fit reports whether the libraries are small enough for the catalog.
@@ -31,13 +36,13 @@ func Fit(f *script.Functions) bool {
 }
 
 // Refresh installs the libraries from this node's copy of the catalog.
-func (s *Store) Refresh() { s.Install(s.cluster.Functions()) }
+func (s *Store) Refresh() { s.Install(s.catalog.Functions()) }
 
 // SwapFunctions replaces the cluster's libraries with next. It returns false if the current libraries are no longer
 // prev.
 func (s *Store) SwapFunctions(ctx context.Context, prev, next *script.Functions) (swapped bool, err error) {
 	swap := catalog.NewFunctionSwap(prev.Version, encodeLibraries(prev, next))
-	switch _, err := s.cluster.Propose(ctx, swap); {
+	switch _, err := s.catalog.Propose(ctx, swap); {
 	case errors.Is(err, catalog.StaleEpoch):
 		return false, nil
 	case err != nil:

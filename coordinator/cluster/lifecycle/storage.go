@@ -31,7 +31,6 @@ type Storage struct {
 	dir           string // "" if there is no journal
 	repairCommand string
 	keepTornWrite bool
-	bootID        string // see persist.Options; "" unless the node is a cluster member
 	clock         *clock.Clock
 	logger        *slog.Logger
 	settings      atomic.Pointer[LogSettings]
@@ -61,12 +60,10 @@ type Storage struct {
 
 // StorageOptions configures a Storage.
 type StorageOptions struct {
-	// Clustered is true if the node is a cluster member.
-	Clustered bool
-	Disk      vfs.Disk // holds Dir; required if Dir is set
-	Dir       string   // the node's --dir, or "" if it has none
-	NoLog     bool     // do not write the log to Dir
-	Witness   bool
+	Disk    vfs.Disk // holds Dir; required if Dir is set
+	Dir     string   // the node's --dir, or "" if it has none
+	NoLog   bool     // do not write the log to Dir
+	Witness bool
 	// KeepTornWrite is set by aof-load-truncated no; see persist.Options.
 	KeepTornWrite bool
 	// RepairCommand is the command to suggest if the data in Dir is corrupt.
@@ -100,9 +97,6 @@ func NewStorage(o StorageOptions) (*Storage, error) {
 	s := &Storage{
 		disk: o.Disk, clock: o.Clock, logger: o.Logger, repairCommand: o.RepairCommand,
 		awaitPoint: o.AwaitRecoveryPoint, keepTornWrite: o.KeepTornWrite, restoreFiles: o.RestoreFiles,
-	}
-	if o.Clustered {
-		s.bootID = o.Clock.BootID()
 	}
 	if !o.NoLog {
 		s.dir = o.Dir
@@ -179,7 +173,7 @@ func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 	s.options = persist.Options{
 		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Full: onDiskFull,
 		AwaitRecoveryPoint: s.awaitPoint, RestoreDirectory: s.restoreDirectory,
-		BootID: s.bootID, KeepTornWrite: s.keepTornWrite,
+		BootID: s.clock.BootID(), KeepTornWrite: s.keepTornWrite,
 		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
 	return s.load(nil)

@@ -167,7 +167,7 @@ func (w *watcher) recordOwnState(topo *topology.Topology) {
 	w.journal.Record(health.Event{At: w.cfg.Clock.UnixMilli(), Message: name + summary, Label: name + summary})
 }
 
-// checkAlerts does the alert work that is due. Only the catalog leader, a standalone node or a node that has lost
+// checkAlerts does the alert work that is due. Only the catalog leader or a node that has lost
 // quorum raises alerts. The node that raised an alert also reports its resolution.
 func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, due dueWork) {
 	if due.pollForAlerts && w.cfg.Dir != "" {
@@ -332,13 +332,8 @@ func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
 			return st
 		}
 	}
-	topo := *w.cfg.Topology.Load()
-	if len(topo.Members) == 0 { // a standalone node
-		topo.Members = []topology.Member{
-			{Number: topo.Self, Name: "this node", Status: topology.Status{State: topology.Up}},
-		}
-	}
-	st := control.StatusOf(&topo)
+	topo := w.cfg.Topology.Load()
+	st := control.StatusOf(topo)
 	if self := st.Node(topo.Self); self != nil {
 		self.Stall = w.cfg.Watchdog.Stall().Description
 	}

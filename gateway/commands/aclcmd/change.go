@@ -73,10 +73,6 @@ func (h *handlers) runUserChange(
 		}
 	}
 	change := func(ctx context.Context) error { return h.users.Change(ctx, edit) }
-	if s.Server.Membership.Cluster() == nil {
-		finish(r, change(context.Background()))
-		return
-	}
 	handler.RunCatalogOp(s, r, handler.CatalogTimeout, change, func(r *session.LocalCall, err error) {
 		if err != nil {
 			finish(r, err)

@@ -88,8 +88,8 @@ func afterLoading(run session.LocalHandler) session.LocalHandler {
 	}
 }
 
-// clusterPrograms lists the commands that read shards, which may be on any node.
-var clusterPrograms = []saga.Command{
+// Programs lists the commands that read shards, which may be on any node.
+var Programs = []saga.Command{
 	{Spec: &countKeysSpec, Run: countKeysInSlot},
 	{Spec: &getKeysSpec, Run: getKeysInSlot},
 	{Spec: &findMatchSpec, Run: findMatch, Dynamic: true},

@@ -3,7 +3,6 @@ package cluster
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admin/diagnostics"
 	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/config"
@@ -29,12 +28,6 @@ func Commands(
 		{Spec: &waitSpec, Run: h.wait},
 		{Spec: &waitAOFSpec, Run: waitAOF},
 	})
-}
-
-// Programs returns the saga programs through which the commands access shards.
-func Programs(settings *config.Store, backups *archiver.Service, standby *standby.Service) []saga.Command {
-	h := &handlers{settings: settings, backups: backups, standby: standby}
-	return slices.Concat(clusterPrograms, []saga.Command{{Spec: &isolatedStatusSpec, Run: h.isolatedStatus}})
 }
 
 // handlers holds the dependencies of the commands.

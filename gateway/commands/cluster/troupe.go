@@ -73,12 +73,8 @@ var troupeHelpLines = []string{
 
 func troupeHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, troupeHelpLines) }
 
-const (
-	errIsolated reply.Error = "ERR this node is isolated, so there is no other node to move shards to. Restart " +
-		"it without --isolated to let other nodes join"
-	errInTransaction reply.Error = "ERR this command waits for the cluster's catalog, so it cannot run in a " +
-		"transaction or script"
-)
+const errInTransaction reply.Error = "ERR this command waits for the cluster's catalog, so it cannot run in a " +
+	"transaction or script"
 
 // replyAsync pauses the client, runs request on a new goroutine, and replies with its result. The reply describes the
 // cluster rather than any key, so it does not wait for the node's log to commit. The log cannot commit while the
@@ -108,9 +104,8 @@ func replyAsync(s *session.Session, r *session.LocalCall, request func(context.C
 
 // runClusterChange runs a cluster operation that needs quorum, and replies with OK if it succeeds.
 func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.Context, control.Cluster) error) {
-	c := s.Server.Membership.Cluster()
-	if c == nil {
-		r.Out.Error(errIsolated)
+	c, ok := handler.Cluster(s, r)
+	if !ok {
 		return
 	}
 	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {

@@ -53,10 +53,6 @@ func troupeKeyPattern(s *session.Session, r *session.LocalCall) {
 		}
 	case len(r.Args) == 4 && (add || engine.IsKeyword(r.Args[2], "REMOVE")):
 		pattern := string(r.Args[3])
-		if s.Server.Membership.Cluster() == nil {
-			r.Out.Error(errPatternIsolated)
-			return
-		}
 		if s.Server.Admission.Limits().Upstream.IsStandby() {
 			r.Out.Error("ERR a standby has the key patterns of its source: change them there")
 			return
@@ -78,8 +74,6 @@ const (
 )
 
 const (
-	errPatternIsolated reply.Error = "ERR an isolated node cannot change its key patterns: restart it with " +
-		"--key-patterns"
 	errPatternInterrupted reply.Error = "TRYAGAIN the key pattern was not changed, because the cluster's nodes, " +
 		"shards or key patterns changed at the same time"
 	errPatternTimeout reply.Error = "TRYAGAIN the key pattern was not changed, because the search for matching keys " +
@@ -92,7 +86,7 @@ const (
 func ChangeKeyPattern(ctx context.Context, srv *session.Server, pattern string, add bool) error {
 	store := srv.Membership.Cluster()
 	if store == nil {
-		return errPatternIsolated
+		return control.ErrJoining
 	}
 	return (&patternChange{srv: srv, store: store, pattern: pattern, add: add}).run(ctx)
 }

@@ -10,14 +10,11 @@ import (
 
 func troupeAcknowledgeLoss(s *session.Session, r *session.LocalCall) {
 	id, ok := num.ParseInt(r.Args[2])
-	switch {
-	case !ok || id < 1:
+	if !ok || id < 1 {
 		r.Out.Error("ERR value is out of range, must be positive")
-	case s.Server.Membership.Cluster() == nil:
-		r.Out.Error("ERR an isolated node does not record data losses")
-	default:
-		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
-			return c.AcknowledgeLoss(ctx, uint64(id))
-		})
+		return
 	}
+	runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
+		return c.AcknowledgeLoss(ctx, uint64(id))
+	})
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,7 +107,7 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 	}
 	c := s.Server.Membership.Recoverer()
 	if c == nil {
-		r.Out.Error(cmp.Or(s.Server.Loading.Err(), errIsolated))
+		r.Out.Error(handler.ErrJoining(s.Server))
 		return
 	}
 	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
@@ -168,7 +167,7 @@ func (h *handlers) troupeStop(s *session.Session, r *session.LocalCall) {
 	case importIsLoading(s.Server):
 		r.Out.Error(errStopDuringImport)
 	case s.Server.Membership.Cluster() == nil:
-		r.Out.Error("ERR this node is isolated: stop it with SHUTDOWN or SIGTERM")
+		r.Out.Error(handler.ErrJoining(s.Server))
 	case s.Server.Lease.Fenced():
 		r.Out.Error(errStopWithoutQuorum)
 	default:

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -20,7 +19,7 @@ func troupeResume(s *session.Session, r *session.LocalCall) {
 	}
 	c := s.Server.Membership.Recoverer()
 	if c == nil {
-		r.Out.Error(cmp.Or(s.Server.Loading.Err(), errIsolated))
+		r.Out.Error(handler.ErrJoining(s.Server))
 		return
 	}
 	name := string(r.Args[2])

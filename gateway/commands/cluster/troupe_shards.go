@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -86,9 +87,8 @@ func checkTarget(r *session.LocalCall, m *topology.Member) bool {
 }
 
 func troupeRebalance(s *session.Session, r *session.LocalCall) {
-	c := s.Server.Membership.Cluster()
-	if c == nil {
-		r.Out.Error(errIsolated)
+	c, ok := handler.Cluster(s, r)
+	if !ok {
 		return
 	}
 	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -29,8 +30,11 @@ const (
 
 // clusterMeet rejects CLUSTER MEET with an error that contains the command line for adding a node to this cluster.
 func clusterMeet(s *session.Session, r *session.LocalCall) {
-	c := s.Server.Membership.Cluster()
-	if c == nil || c.JoinCommand() == "" {
+	c, ok := handler.Cluster(s, r)
+	if !ok {
+		return
+	}
+	if c.Isolated() {
 		r.Out.Error("ERR this node is isolated, so no other node can join it: see --isolated in `troupe node --help`")
 		return
 	}

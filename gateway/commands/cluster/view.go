@@ -22,12 +22,14 @@ type clusterView struct {
 	links   []control.PeerLink
 }
 
-// newClusterView returns the view for a session. If the node has no catalog, its topology lacks the node's own ID and
-// address, so they are filled in here. The address is the one that the client connected to.
+// newClusterView returns the view for a session. Until the node has joined, its topology lacks the node's own ID and
+// address, so they are filled in here. The host is then the one that the client connected to, as it always is on an
+// isolated node, which advertises none.
 func (h *handlers) newClusterView(s *session.Session) clusterView {
 	v := clusterView{topo: s.Server.Topology.Load()}
 	v.members = slices.Clone(v.topo.Members)
-	if c := s.Server.Membership.Cluster(); c != nil {
+	c := s.Server.Membership.Cluster()
+	if c != nil {
 		v.links = c.Links()
 	}
 	if v.self = v.member(v.topo.Self); v.self == nil {
@@ -39,7 +41,7 @@ func (h *handlers) newClusterView(s *session.Session) clusterView {
 	if v.self.ClientPort == 0 {
 		v.self.ClientPort, v.self.ClusterModePort = s.Server.Ports.Main.Number, s.Server.Ports.ClusterModePort.Number
 	}
-	if local, err := netip.ParseAddrPort(s.Conn.Local); v.self.Host == "" && err == nil {
+	if local, err := netip.ParseAddrPort(s.Conn.Local); err == nil && (c == nil || c.Isolated()) {
 		v.self.Host = local.Addr().Unmap().String()
 	}
 	v.self.Announced = config.AnnouncedAddress(h.settings)

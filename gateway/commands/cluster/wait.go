@@ -123,11 +123,12 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errNoAOF)
 		return
 	}
-	var reached recovery.Durability
-	poll := func() (recovery.Durability, bool) { return reached, wanted == reached }
-	if c := s.Server.Membership.Cluster(); c != nil {
-		poll = c.Flusher().Watch(wanted)
+	c, ok := handler.Cluster(s, r)
+	if !ok {
+		return
 	}
+	var reached recovery.Durability
+	poll := c.Flusher().Watch(wanted)
 	r.WaitUntil(s, func() (enough bool) {
 		reached, enough = poll()
 		return enough

@@ -31,7 +31,7 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 			url = pair[1]
 		}
 	}
-	if url == "" || r.Tx != nil {
+	if url == "" {
 		h.setConfig(s, r)
 	} else {
 		h.setBackupURL(s, r, url)
@@ -49,8 +49,7 @@ func checkBackupAccess(s *session.Session, cmd *command.Info, name string) reply
 		"permission to read all keys")
 }
 
-// setBackupURL runs a CONFIG SET that includes backup-url, once the store has proved usable. A call in a transaction
-// cannot wait for that, so only the alerts would report a bad store.
+// setBackupURL runs a CONFIG SET that includes backup-url, once the store has proved usable.
 func (h *handlers) setBackupURL(s *session.Session, r *session.LocalCall, url string) {
 	check := func(done func(any)) { go func() { done(h.backups.CheckURL(url)) }() }
 	r.Async(s, check, func(r *session.LocalCall, v any) {
@@ -63,11 +62,10 @@ func (h *handlers) setBackupURL(s *session.Session, r *session.LocalCall, url st
 }
 
 // setConfig commits cluster-wide settings to the catalog and waits for the other nodes to apply them. It then applies
-// the node-local settings and replies. A node without a catalog applies all settings locally.
+// the node-local settings and replies.
 func (h *handlers) setConfig(s *session.Session, r *session.LocalCall) {
-	catalog := s.Server.Membership.Cluster()
-	if catalog == nil || r.Tx != nil {
-		h.setLocalConfig(s, r, r.Args[2:])
+	catalog, ok := handler.Cluster(s, r)
+	if !ok {
 		return
 	}
 	clusterWide, local, err := h.settings.Split(r.Args[2:])

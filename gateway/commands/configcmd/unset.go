@@ -37,12 +37,8 @@ func (h *handlers) troupeUnset(s *session.Session, r *session.LocalCall) {
 	for _, name := range names {
 		invalid = cmp.Or(invalid, checkBackupAccess(s, r.Cmd, name))
 	}
-	switch {
-	case invalid != "":
+	if invalid != "" {
 		r.Out.Error(invalid)
-		return
-	case s.Server.Membership.Cluster() == nil:
-		r.Out.Error("ERR this node is isolated, so CONFIG SET lasts only until it restarts")
 		return
 	}
 	url := h.ownBackupURL()
@@ -73,7 +69,10 @@ func (h *handlers) ownBackupURL() string {
 
 // unset removes overrides from the catalog, and replies once all nodes have applied the change.
 func (h *handlers) unset(s *session.Session, r *session.LocalCall, names []string) {
-	catalog := s.Server.Membership.Cluster()
+	catalog, ok := handler.Cluster(s, r)
+	if !ok {
+		return
+	}
 	unset := func(ctx context.Context) error { return catalog.UnsetSettings(ctx, names...) }
 	handler.RunCatalogOp(s, r, handler.CatalogTimeout, unset, func(r *session.LocalCall, err error) {
 		if err != nil {

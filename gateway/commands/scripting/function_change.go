@@ -219,6 +219,10 @@ func changeFunctions(s *session.Session, r *session.LocalCall, writeReply func(*
 // swapFunctions applies edit to the libraries in the catalog and on this node. It returns the version of the resulting
 // library set.
 func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (version uint64, err error) {
+	c := srv.Membership.Cluster()
+	if c == nil {
+		return 0, handler.ErrJoining(srv)
+	}
 	for ; ctx.Err() == nil; time.Sleep(swapRetryInterval) {
 		if srv.Lease.Fenced() { // this node's libraries may be stale
 			continue
@@ -228,16 +232,10 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 		if err != nil || slices.Equal(current.Sources(), next.Sources()) {
 			return current.Version, err
 		}
-		// The limit applies even without a catalog. Otherwise the node could save a snapshot that it cannot load.
 		if next.Bytes() > catalog.MaxLibraryBytes {
 			return 0, errLibrariesFull
 		}
-		var swapped bool
-		if c := srv.Membership.Cluster(); c != nil {
-			swapped, err = c.SwapFunctions(ctx, current, next)
-		} else {
-			swapped = srv.Scripts.SetFunctions(current.Version+1, next)
-		}
+		swapped, err := c.SwapFunctions(ctx, current, next)
 		if swapped || err != nil {
 			return current.Version + 1, err
 		}

@@ -70,9 +70,13 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errScriptFlushOption)
 		return
 	}
-	store := s.Server.Membership.Cluster()
-	if store == nil || r.Tx != nil {
-		flushScriptCaches(s, r, 0)
+	if r.Tx != nil { // The command runs again after the transaction.
+		s.Server.Scripts.Flush()
+		r.Out.OK()
+		return
+	}
+	store, ok := handler.Cluster(s, r)
+	if !ok {
 		return
 	}
 	var epoch uint64
@@ -91,13 +95,8 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 
 // flushScriptCaches empties the script cache on all nodes. epoch is the catalog epoch in which the stored scripts were
 // removed. The flush is repeated until every node has reached that epoch, because a lagging node could refill its cache
-// from the catalog.
+// from the catalog, and would drop the scripts of later commands when it caught up.
 func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
-	if len(s.Server.Peers()) == 0 || r.Tx != nil {
-		s.Server.Scripts.Flush()
-		r.Out.OK()
-		return
-	}
 	topo := s.Server.Topology
 	flushed := func(replies peer.Replies) bool {
 		caughtUp := topo.Load().Epoch >= epoch
@@ -166,12 +165,11 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 	sendToPeers := func(r *session.LocalCall) {
 		r.QueryPeers(s, func(r *session.LocalCall, _ peer.Replies) { r.Out.BulkString(loaded.sha) })
 	}
-	store := s.Server.Membership.Cluster()
-	if store == nil || r.Tx != nil {
-		sendToPeers(r)
+	store, ok := handler.Cluster(s, r)
+	if !ok {
 		return
 	}
-	if _, stored := store.Script(loaded.sha); stored {
+	if _, stored := store.Script(loaded.sha); stored || r.Tx != nil {
 		sendToPeers(r)
 		return
 	}

@@ -32,30 +32,38 @@ func (s Store) Draft() (*acl.Users, *acl.Draft) {
 	return l.Users, l.Users.Draft(acl.RuleContext{Table: s.Table, AllChannels: l.AllChannels})
 }
 
-// Change applies edit to the cluster's ACL users, or to the node's own users if it has no catalog or has not
-// joined yet. It returns once this node enforces the result. If a concurrent change commits first, edit is called again
-// on the updated users.
+// prepare returns the ACL users that the node enforces, and the result of applying edit to them.
+func (s Store) prepare(edit func(*acl.Draft) error) (before *acl.Users, after acl.Stored, err error) {
+	before, d := s.Draft()
+	if err := edit(d); err != nil {
+		return nil, after, err
+	}
+	after = d.Store(rand.Text())
+	d.ResetDefault("any") // The users must leave room for --reset-access.
+	if max(len(after.Text), len(d.Store(rand.Text()).Text)) > catalog.MaxUsersBytes {
+		err = fmt.Errorf("the rules of all users are limited to %d KiB in total; delete users or shorten their rules",
+			catalog.MaxUsersBytes>>10)
+	}
+	return before, after, err
+}
+
+// Change applies edit to the cluster's ACL users. It returns once this node enforces the result. If a concurrent change
+// commits first, edit is called again on the updated users.
 func (s Store) Change(ctx context.Context, edit func(*acl.Draft) error) error {
-	swap := s.Settings.SwapSettings
-	if c := s.Membership.Cluster(); c != nil {
-		swap = c.SwapSettings
+	c := s.Membership.Cluster()
+	if c == nil {
+		return control.ErrJoining
 	}
 	for {
-		before, d := s.Draft()
-		if err := edit(d); err != nil {
+		before, after, err := s.prepare(edit)
+		if err != nil {
 			return err
-		}
-		after := d.Store(rand.Text())
-		d.ResetDefault("any") // The users must leave room for --reset-access.
-		if max(len(after.Text), len(d.Store(rand.Text()).Text)) > catalog.MaxUsersBytes {
-			return fmt.Errorf("the rules of all users are limited to %d KiB in total; delete users or shorten "+
-				"their rules", catalog.MaxUsersBytes>>10)
 		}
 		unchanged := after.SameUsers(before.Stored)
 		if unchanged { // A no-op swap only checks that this node's users are current, and needs no Raft log entry.
 			after = before.Stored
 		}
-		swapped, err := swap(ctx, config.UserSettings(before.Stored), config.UserSettings(after))
+		swapped, err := c.SwapSettings(ctx, config.UserSettings(before.Stored), config.UserSettings(after))
 		if err != nil || swapped && unchanged {
 			return err
 		}

@@ -47,13 +47,17 @@ func (c *Config) Apply(store Store) error {
 	if !c.isSet() {
 		return nil
 	}
-	return store.Change(context.Background(), func(d *acl.Draft) error {
+	before, after, err := store.prepare(func(d *acl.Draft) error {
 		if err := c.load(d); err != nil {
 			return err
 		}
 		LogSkippedRules(d)
 		return nil
 	})
+	if err != nil || after.SameUsers(before.Stored) {
+		return err
+	}
+	return store.Settings.Adopt(config.UserSettings(after))
 }
 
 // BootstrapSettings returns the settings that seed a new cluster with this node's users.

@@ -24,8 +24,8 @@ import (
 // after the other commands.
 func Commands(im *Importer) []session.Command {
 	return []session.Command{
-		{Spec: &replicaofSpec, Run: im.replicaof, ForPeer: replyOK, Async: true},
-		{Spec: &slaveofSpec, Run: im.replicaof, ForPeer: replyOK, Async: true},
+		{Spec: &replicaofSpec, Run: im.replicaof, ForPeer: replyOK},
+		{Spec: &slaveofSpec, Run: im.replicaof, ForPeer: replyOK},
 		{Spec: &ImportSpec, Run: im.troupeImport},
 	}
 }

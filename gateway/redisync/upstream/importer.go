@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
@@ -177,7 +178,7 @@ func (im *Importer) SwapSettings(ctx context.Context, before, after []string) (s
 	defer cancel()
 	catalog := im.Server.Membership.Cluster()
 	if catalog == nil {
-		return im.Settings.SwapSettings(ctx, before, after)
+		return false, control.ErrJoining
 	}
 	if swapped, err = catalog.SwapSettings(ctx, before, after); !swapped {
 		return false, err

@@ -100,7 +100,7 @@ func (s *sourceConn) requireStandalone() error {
 	return err
 }
 
-// isOwnNode reports whether a reply to INFO comes from a node of this cluster. A standalone node has no cluster ID.
+// isOwnNode reports whether a reply to INFO comes from a node of this cluster.
 func (d *dialer) isOwnNode(info map[string]string) bool {
 	id := d.srv.Topology.Load().ClusterID
 	return info["run_id"] == d.srv.RunID || id != "" && info["troupe_cluster_id"] == id

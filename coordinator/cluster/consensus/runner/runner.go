@@ -270,6 +270,10 @@ func (r *Runner) run() {
 	ticker := r.cfg.Clock.NewSharedTicker(r.cfg.Tick)
 	defer ticker.Stop()
 	replaying, commit := true, r.Status().Commit
+	if st := r.Status(); st.Conf.IsSoleVoter(st.ID) { // It campaigns on its first tick, which need not wait.
+		r.node.Tick()
+		r.err = r.processReady()
+	}
 	for ticks := 1; r.err == nil; {
 		if st := r.status.Load(); replaying && st.Applied >= commit && (st.Settled || !st.Conf.IsSoleVoter(st.ID)) {
 			replaying = false

@@ -54,7 +54,7 @@ type Options struct {
 	Disk      Disk
 	Log       *changelog.Log // may be nil
 	Clock     *clock.Clock
-	Committer Committer // nil if the node is not in a cluster
+	Committer Committer // nil only in tests, whose moves then never end
 	Switcher  Switcher  // nil if the node does not replicate
 	// CommandCount returns the number of commands served. Moves slow down while the count is rising.
 	CommandCount func() uint64

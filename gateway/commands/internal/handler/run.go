@@ -1,11 +1,14 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // RunProgram runs the named saga program, passing it the arguments that follow the subcommand.
@@ -16,6 +19,19 @@ func RunProgram(s *session.Session, r *session.LocalCall, name string) {
 		return
 	}
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: r.Args[1:], DB: *r.DB})
+}
+
+// Cluster returns the node's cluster. If the node is still joining, it replies with LOADING and returns false.
+func Cluster(s *session.Session, r *session.LocalCall) (c control.Cluster, ok bool) {
+	if c = s.Server.Membership.Cluster(); c == nil {
+		r.Out.Error(ErrJoining(s.Server))
+	}
+	return c, c != nil
+}
+
+// ErrJoining returns the LOADING error of a node that has not joined its cluster, with the reason if there is one.
+func ErrJoining(srv *session.Server) reply.Error {
+	return cmp.Or(srv.Loading.Err(), control.ErrJoining)
 }
 
 // RunCatalogOp pauses the client and runs the catalog operation op on a new goroutine, with a timeout. It then passes
