@@ -82,8 +82,7 @@ func TestImportFieldExpiry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, node := t.TempDir(), startNode(t).Addr
-			source := migrationSources[name](t, append([]string{"--dir", dir, "--appendonly", "yes",
-				"--appendfsync", "always"}, immediateSync...)...).Addr
+			source := migrationSources[name](t, append([]string{"--dir", dir}, immediateSync...)...).Addr
 			fillExpiringHashes(t, source)
 			want := fieldsAt(t, source)
 			for _, key := range mustDoAt(t, source, "KEYS", "*").Elems {
@@ -105,10 +104,6 @@ func TestImportFieldExpiry(t *testing.T) {
 				"return redis.call('HPEXPIREAT', 'large', 5e12, 'FIELDS', 1, 'field5000')", "0")
 			troupeImport(t, node, 1, "has a field with a different expiry", "check")
 			troupeImport(t, node, 0, "accepts writes", "stop")
-
-			runLines(t, node, "FLUSHALL")
-			troupeImport(t, node, 0, "Imported", filepath.Join(dir, "appendonlydir"), "--yes")
-			awaitFields(t, "after an AOF", node, want)
 		})
 	}
 }

@@ -3,7 +3,6 @@ package robustness
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
@@ -196,28 +194,16 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 	t.Parallel()
 	node := target.Start(t, target.Options{}).Addr // Bypass startNode, because the node is expected to log errors.
 	// A renamed command is replicated under its new name, as if it came from a later release.
-	source := target.StartRedis8(t, append([]string{"--rename-command", "INCR", "FUTURE"}, immediateSync...)...).Addr
-	file := filepath.Join(t.TempDir(), "appendonly.aof")
-	for line, named := range map[string]string{
-		"FUTURE n": `"FUTURE"`,
+	source := target.StartRedis8(t, append([]string{"--rename-command", "INCR", "FUTURE",
+		"--rename-command", "DECR", "TROUPE"}, immediateSync...)...).Addr
+	for line, want := range map[string]string{
+		"FUTURE n":      `"FUTURE", which Troupe does not support: change the source's clients`,
+		"TROUPE STATUS": `"TROUPE", which is not a write command`,
 	} {
-		var args [][]byte
-		for _, word := range strings.Fields(line) {
-			args = append(args, []byte(word))
-		}
-		if err := os.WriteFile(file, client.Command(args...), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		fromFile := troupeImport(t, node, 1, "run BGREWRITEAOF", file, "--yes")
-
-		runLines(t, source, "FLUSHALL|MSET a 1 b 2|XADD x 1-1 f v")
 		troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 		runLines(t, source, line)
 		eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
-		live := troupeImport(t, node, 1, "only the commands and options that Troupe supports", "status")
-		if !strings.Contains(fromFile, named) || !strings.Contains(live, named) {
-			t.Errorf("the errors do not mention %s:\n%s\n%s", named, fromFile, live)
-		}
+		troupeImport(t, node, 1, want, "status")
 		troupeImport(t, node, 0, "accepts writes", "stop")
 	}
 }

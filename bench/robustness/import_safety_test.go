@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
@@ -78,12 +77,13 @@ func TestFailedImportKeepsData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	troupeImport(t, node, 1, "are distinct", file, file, "--yes") // This fails only after the keys have been loaded.
+	unchanged()
 	for wantText, content := range map[string][]byte{
-		"ends too early":   intact[:len(intact)/2],
-		"checksum":         bytes.Replace(intact, []byte("key:2999"), []byte("key:299x"), 1),
-		"does not support": append(bytes.Clone(intact), client.Command([]byte("TS.ADD"), []byte("k"))...),
-		"are distinct":     bytes.Repeat(intact, 2),
-		"WRONGTYPE":        append(bytes.Clone(intact), client.Command([]byte("LPOP"), []byte("key:1"))...),
+		"ends too early":     intact[:len(intact)/2],
+		"checksum":           bytes.Replace(intact, []byte("key:2999"), []byte("key:299x"), 1),
+		"after its checksum": bytes.Repeat(intact, 2),
+		"not an RDB file":    nil,
 	} {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
@@ -110,13 +110,6 @@ func TestFailedImportKeepsData(t *testing.T) {
 	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 	troupeImport(t, node, 1, "database 19", "status")
 	expectReply(t, node, "3000", "DBSIZE")
-}
-
-func TestImportWarnsAboutFiltersInAOF(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	writeFile(t, dir, "appendonly.aof", string(client.Command([]byte("BF.ADD"), []byte("k"), []byte("item"))))
-	troupeImport(t, startNode(t).Addr, 0, "bf-*", filepath.Join(dir, "appendonly.aof"), "--yes")
 }
 
 // TestImportNamesUnsupportedData checks that the error for an unsupported value names the key and the reason, and that

@@ -59,7 +59,7 @@ func TestMigration(t *testing.T) {
 	slowtest.BeforeMerge(t)
 	withEachServer(t, func(t *testing.T, start startFunc) {
 		m := migration{T: t, dir: t.TempDir(), node: startNode(t).Addr}
-		m.source = start(t, "--dir", m.dir, "--repl-diskless-sync-delay", "0", "--appendfsync", "no").Addr
+		m.source = start(t, "--dir", m.dir, "--repl-diskless-sync-delay", "0").Addr
 		r := releaseAt(t, m.source)
 		m.eachRound(func(f feature) bool { return r.has(f) && !f.unreplicated }, func() {
 			mustDoAt(t, m.source, "FLUSHALL")
@@ -68,7 +68,7 @@ func TestMigration(t *testing.T) {
 			m.viaRDBFile()
 			m.chooseLimits(m.node, encodingLimits)
 			m.viaDump()
-			m.viaLiveImportAndAOF()
+			m.viaLiveImport()
 		})
 	})
 }
@@ -245,14 +245,9 @@ func (m *migration) restore(from, to *client.Conn, key string) string {
 	return string(v[1].Text)
 }
 
-// viaLiveImportAndAOF imports the source while it is receiving writes, and then imports the resulting AOF.
-func (m *migration) viaLiveImportAndAOF() {
+// viaLiveImport imports the source while it is receiving writes.
+func (m *migration) viaLiveImport() {
 	m.chooseLimits(m.node, encodingLimits)
-	mustDoAt(m, m.source, "CONFIG", "SET", "appendonly", "yes")
-	eventuallySlow(m.T, "an AOF", func() bool {
-		info := string(mustDoAt(m, m.source, "INFO", "persistence").Text)
-		return strings.Contains(info, "aof_rewrite_in_progress:0") && strings.Contains(info, "aof_rewrite_scheduled:0")
-	})
 	writer, stop := dial(m, m.source), m.startWriter()
 	defer stop()
 	troupeImport(m.T, m.node, 0, "replicates every change", "redis://"+m.source, "--yes")
@@ -261,14 +256,9 @@ func (m *migration) viaLiveImportAndAOF() {
 	for range 3 {
 		m.write(writer, m.random.writes())
 	}
-	mustDoAt(m, m.source, "CONFIG", "SET", "appendonly", "no")
 	troupeImport(m.T, m.node, 0, "Writes were paused", "switch")
 	mustDoAt(m, m.source, "CONFIG", "SET", "min-replicas-to-write", "0")
 	m.expect("live import", m.node, replicated, readAll(m.T, m.source, replicated))
-
-	m.chooseLimits(m.node, encodingLimits)
-	troupeImport(m.T, m.node, 0, "Imported", filepath.Join(m.dir, "appendonlydir"), "--yes")
-	m.expect("AOF", m.node, rewritten, readAll(m.T, m.source, rewritten))
 }
 
 // startWriter sends random writes to the source until stop is called.

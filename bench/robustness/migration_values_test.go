@@ -41,8 +41,6 @@ var sourceLimits = [][]string{
 	{"list-compress-depth", "0", "1"},
 	{"rdbcompression", "yes", "no"},
 	{"repl-diskless-sync", "yes", "no"},
-	{"aof-use-rdb-preamble", "yes", "no"},
-	{"aof-timestamp-enabled", "yes", "no"},
 	{"repl-diskless-load", "disabled", "swapdb"},
 	{"repl-rdb-channel", "yes", "no"},
 	{"dual-channel-replication-enabled", "yes", "no"},
@@ -229,10 +227,8 @@ func pipeline(c *client.Conn, commands ...[]string) ([]client.Value, error) {
 type fidelity int
 
 const (
-	// A rewritten AOF loses pending entries whose stream entry was deleted.
-	rewritten fidelity = iota
 	// Replicated commands do not preserve the bytes of a HyperLogLog, idle consumers, or group and delivery counters.
-	replicated
+	replicated fidelity = iota
 	serialized
 )
 
@@ -359,10 +355,8 @@ func describeStream(s map[string]client.Value, f fidelity) (lines []string) {
 	if tracked := string(s["iids-tracked"].Text); tracked != "" && tracked != "0" {
 		add(s["idmp-duration"], s["idmp-maxsize"], s["pids-tracked"], s["iids-tracked"])
 	}
-	exists := map[string]bool{}
 	for _, entry := range s["entries"].Elems {
 		add(entry)
-		exists[string(entry.Elems[0].Text)] = true
 	}
 	for _, group := range s["groups"].Elems {
 		g := namedFields(group)
@@ -370,7 +364,7 @@ func describeStream(s map[string]client.Value, f fidelity) (lines []string) {
 		for _, p := range g["pending"].Elems {
 			if f == serialized {
 				add(p)
-			} else if f == replicated || exists[string(p.Elems[0].Text)] {
+			} else {
 				add(p.Elems[:2]...)
 			}
 		}

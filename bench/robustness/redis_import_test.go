@@ -239,45 +239,23 @@ func TestImportRedisCluster(t *testing.T) {
 	awaitEqual(t, "after the switch", node, masters...)
 }
 
-// TestImportFiles imports RDB files and AOFs in every format. Keys must not expire while an AOF is being read, because
-// later commands may extend their TTL.
 func TestImportFiles(t *testing.T) {
 	t.Parallel()
 	dir, node := t.TempDir(), target.Start(t, target.Options{Args: withDebug}).Addr
-	source := startRedis(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always", "--aof-timestamp-enabled",
-		"yes").Addr
+	source := startRedis(t, "--dir", dir).Addr
 	mustDoAt(t, source, "FUNCTION", "LOAD", library)
 	mustDoAt(t, source, "XGROUP", "CREATE", "empty", "g", "0", "MKSTREAM")
-	for _, preamble := range []string{"yes", "no"} {
-		mustDoAt(t, source, "CONFIG", "SET", "aof-use-rdb-preamble", preamble)
-		stop := startWriters(t, redis.NewClient(&redis.Options{Addr: source, DB: 3, ReadTimeout: waitTimeout}), true)
-		mustDoAt(t, source, "BGREWRITEAOF")
-		awaitField(t, source, "aof_rewrite_in_progress", "0")
-		stop()
-		troupeImport(t, node, 0, "Imported", filepath.Join(dir, "appendonlydir"), "--yes")
-		awaitEqual(t, "preamble "+preamble, node, source)
-	}
+	stop := startWriters(t, redis.NewClient(&redis.Options{Addr: source, DB: 3, ReadTimeout: waitTimeout}), true)
+	stop()
 	mustDoAt(t, source, "SAVE")
 	file := filepath.Join(dir, "dump.rdb")
 	troupeImport(t, node, 0, "Imported", file, "--yes")
 	awaitEqual(t, "an RDB file", node, source)
 
 	intact, _ := os.ReadFile(file)
-	try := func(content []byte, code int, wantText string) {
-		if err := os.WriteFile(file, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		troupeImport(t, node, code, wantText, file, "--yes")
-	}
-	aof := func(lines string) (b []byte) {
-		for line := range bytes.SplitSeq([]byte(lines), []byte("|")) {
-			b = append(b, client.Command(bytes.Fields(line)...)...)
-		}
-		return b
-	}
-	try([]byte("hello"), 1, "neither an RDB file nor an AOF")
-	try(intact[:len(intact)-20], 1, "ends too early; the cluster's data is unchanged")
-	try(aof("CONFIG SET requirepass mine"), 1, "is not a write command")
-	try(aof("SET k 1 PXAT 1000|INCR k|PEXPIREAT k 2000|PERSIST k|MULTI|INCR k"), 0, "was skipped")
-	expectReply(t, node, "3", "INCR", "k")
+	troupeImport(t, node, 1, "not an RDB file", file, writeTempFile(t, "other", []byte("hello")), "--yes")
+	// The next file must not complete a truncated one.
+	troupeImport(t, node, 1, "ends too early; the cluster's data is unchanged",
+		writeTempFile(t, "cut.rdb", intact[:len(intact)-20]), file, "--yes")
+	awaitEqual(t, "after the refusals", node, source)
 }

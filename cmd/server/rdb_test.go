@@ -162,6 +162,9 @@ func TestUnreadableDataPreventsStart(t *testing.T) {
 			if !strings.Contains(err.Error(), "Start in another directory") || !strings.Contains(err.Error(), dir) {
 				t.Error(err)
 			}
+			if name == "aof" && !strings.Contains(err.Error(), "start redis-server on it") {
+				t.Error(err)
+			}
 			cfg := rdbConfig(dir, &messageLog{})
 			cfg.Dump.Save, cfg.Dump.Load = "", false
 			if node, err = server.Start(cfg); err != nil {

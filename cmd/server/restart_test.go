@@ -150,7 +150,7 @@ func TestPartialSnapshotsAreReported(t *testing.T) {
 	}
 	first, second := filepath.Join(dir, "dump-1.rdb"), filepath.Join(dir, "dump-2.rdb")
 	reason := unloadedSnapshot(t, c)
-	if strings.Count(reason, "covers only") != 2 || strings.Count(reason, "`troupe import") != 2 ||
+	if strings.Count(reason, "covers only") != 2 || strings.Count(reason, "`troupe ") != 2 ||
 		!strings.Contains(reason, "--merge "+first) || !strings.Contains(reason, "--merge "+second) {
 		t.Errorf("health says %q", reason)
 	}

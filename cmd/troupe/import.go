@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,13 +19,19 @@ import (
 // importPollInterval is how often the progress of an import is polled.
 const importPollInterval = 100 * time.Millisecond
 
+// restoreOnlyFlags lists the flags that select a merge. An import defines them only to refuse them and their
+// environment variables, because it would delete the keys that the user means to keep.
+var restoreOnlyFlags = []string{"merge", "overwrite", "slots"}
+
+var errImportCannotMerge = errors.New("an import replaces all keys, so it has no --merge, --overwrite or --slots; " +
+	"pass these flags to `troupe restore FILE` instead, once for each RDB file")
+
 func importCommand() *cobra.Command {
 	node := &nodeClient{}
 	var confirmer confirmation
-	var merge mergeFlags
 	cmd := &cobra.Command{
 		Use:   "import SOURCE",
-		Short: "Import data from a running Redis or from its files",
+		Short: "Import data from a running Redis or from its RDB files",
 		Long: "Replaces all data in the cluster with that of SOURCE. The existing data is removed only after all " +
 			"of SOURCE has been read, so the node temporarily needs disk space for both.\n\n" +
 			"SOURCE can be redis://[[user]:password@]host[:port] (rediss:// for TLS), naming a Redis server or any " +
@@ -33,39 +40,36 @@ func importCommand() *cobra.Command {
 			"command exits. Clients can read from the cluster during that time, and can write after `troupe import " +
 			"switch`. If the server refuses PSYNC, as many managed services do, the cluster reads it with SCAN and " +
 			"DUMP and follows its keyspace notifications; set its notify-keyspace-events to EA first." +
-			"\n\nSOURCE can also be local files: an RDB file, an AOF or an appendonlydir, or one of " +
-			"these for each of several servers that have no key in common.\n\n" +
-			"With --merge or --slots, the keys of RDB files are added to the cluster instead, while clients keep " +
-			"reading and writing. No key is deleted, and existing keys keep their values. A snapshot that covers " +
-			"only some slots is always merged.",
+			"\n\nSOURCE can also be a local RDB file, or one for each of several servers that have no key in " +
+			"common. To import an AOF, start redis-server on it and import from that server. To add the keys of a " +
+			"file to the existing ones, run `troupe restore --merge FILE` instead.",
 		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n" +
-			"  troupe import /var/lib/redis/dump.rdb\n  troupe import --slots 0-1023 dump.rdb",
+			"  troupe import /var/lib/redis/dump.rdb",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
 			imp := newImportRun(c, node)
 			switch {
+			case slices.ContainsFunc(restoreOnlyFlags, c.Flags().Changed):
+				return errImportCannotMerge
 			case len(args) == 0:
 				return errors.New("missing source; pass a server, such as redis://old:6379, or a file, such as " +
 					"dump.rdb")
-			case strings.Contains(args[0], "://") && merge.given():
-				return errMergeSource
 			case len(args) == 1 && strings.Contains(args[0], "://"):
 				return imp.fromServer(args[0], func() error { return imp.confirmReplace(c, &confirmer, "") })
 			case !pathExists(args[0]) && suggestCommand(c, args[0]) != "":
 				return &usageError{c, "no such file or command " + terminal.Quote(args[0]) + suggestCommand(c, args[0])}
-			case imp.reportPartialSnapshots(args) || merge.given():
-				return imp.mergeFiles(args, merge, func() error {
-					return confirmer.confirm(c, "Keys that are both in the cluster and in the files will lose their "+
-						"current values.")
-				})
 			}
 			return imp.fromFiles(args, func() error {
-				return imp.confirmReplace(c, &confirmer, " To add the keys of an RDB file instead, pass --merge.")
+				return imp.confirmReplace(c, &confirmer,
+					" To add the keys of a file instead, run `troupe restore --merge FILE`.")
 			})
 		},
 	}
-	merge.add(cmd)
+	for _, name := range restoreOnlyFlags {
+		cmd.Flags().BoolFunc(name, "", func(string) error { return nil })
+		cmd.Flags().Lookup(name).Hidden = true
+	}
 	confirmer.addFlag(cmd)
 	node.addFlags(cmd.PersistentFlags())
 	add := func(name string, run func(*importRun) error, short, long string) {

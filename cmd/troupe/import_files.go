@@ -10,15 +10,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/suggest"
-	"github.com/troupedb/troupe/shard/argbuf"
 )
 
 // uploadChunk is the number of file bytes sent to the node per command.
@@ -31,32 +29,23 @@ func (r *importRun) fromFiles(paths []string, confirm func() error) error {
 	if err != nil {
 		return err
 	}
-	summary := formatCount(st.Keys) + " keys"
-	if st.Applied > 0 {
-		summary += " and " + formatCount(st.Applied) + " commands"
-	}
-	r.printf("%s",
-		strings.TrimSpace(fmt.Sprintf("Imported %s in %.1f s. %s", summary, time.Since(r.began).Seconds(), st.Note)))
+	r.printf("Imported %s in %.1f s.", formatKeys(st.Keys), time.Since(r.began).Seconds())
 	return nil
 }
 
 // loadFiles is like fromFiles, but prints no summary. It calls check once clients can no longer write, and leaves the
 // cluster unchanged if that fails.
 func (r *importRun) loadFiles(paths []string, confirm, check func() error) (st upstream.Status, _ error) {
-	files, err := listFiles(paths)
-	if err != nil {
-		return st, err
-	}
+	var files []upstream.File
 	var contents []io.Reader
 	size := int64(0)
-	for i, file := range files {
-		f, n, err := openRedisFile(file)
+	for _, path := range paths {
+		f, n, err := openRDBFile(path)
 		if err != nil {
 			return st, err
 		}
 		defer f.Close()
-		files[i].Size = n
-		// Limit the read, because a running server keeps appending to its AOF.
+		files = append(files, upstream.File{Name: path, Size: n})
 		contents, size = append(contents, io.LimitReader(f, n)), size+n
 	}
 	list, err := json.Marshal(files)
@@ -97,7 +86,7 @@ func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 			return st, err
 		}
 		if sent += int64(n); n == 0 {
-			r.progress(fmt.Sprintf("Loaded %s keys and %s commands.", formatCount(st.Keys), formatCount(st.Applied)))
+			r.progress("Loaded " + formatKeys(st.Keys) + ".")
 			continue
 		}
 		r.progress(fmt.Sprintf("Sent and verified %d%%.%s", 100*sent/max(size, sent), timeLeft(r.began, sent, size)))
@@ -118,9 +107,11 @@ func (r *importRun) cancelUpload(cause error) (upstream.Status, error) {
 	return st, nil
 }
 
-// openRedisFile opens an RDB file or an AOF, and returns its size.
-func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
-	path := file.Name
+// openRDBFile opens an RDB file, and returns its size. It checks only the start of the file.
+func openRDBFile(path string) (f *os.File, size int64, err error) {
+	if err := refuseMultiPartAOF(path); err != nil {
+		return nil, 0, err
+	}
 	if f, err = os.Open(path); err != nil {
 		if at := strings.LastIndexByte(path, '@'); at >= 0 { // It may be a mistyped URL with a password.
 			err = fmt.Errorf("open ***%s: %w", path[at:], errors.Unwrap(err))
@@ -128,127 +119,44 @@ func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
 		return nil, 0, fmt.Errorf("%w; the source must be a file or redis://HOST:PORT", err)
 	}
 	head := make([]byte, len("VALKEY"))
-	n, _ := f.ReadAt(head, 0) // an AOF may be empty
+	_, _ = f.ReadAt(head, 0) // A file that is too short or unreadable is refused below.
 	info, err := f.Stat()
-	if err == nil && (!info.Mode().IsRegular() || n > 0 && !upstream.IsRDB(head) && head[0] != '*' && head[0] != '#') {
-		err = fmt.Errorf("%s is neither an RDB file nor an AOF", path)
+	switch {
+	case err != nil:
+	case info.IsDir():
+		err = directoryError(path)
+	case bytes.HasPrefix(head, []byte("REDIS")) || string(head) == "VALKEY":
+		return f, info.Size(), nil
+	case head[0] == '*' || bytes.HasPrefix(head, []byte("#TS:")) || filepath.Ext(path) == ".aof":
+		err = fmt.Errorf("%s is an AOF. %s", path, snapshot.AOFAdvice)
+	default:
+		err = fmt.Errorf("%s is not an RDB file", path)
 	}
-	if err == nil && info.Size() == 0 && !file.MayBeEmpty {
-		err = fmt.Errorf("%s is empty, so it is neither an RDB file nor an AOF", path)
-	}
-	if err != nil {
-		f.Close()
-		return nil, 0, err
-	}
-	return f, info.Size(), nil
+	f.Close()
+	return nil, 0, err
 }
 
-// aofPartName matches the path of a file of a multi-part AOF. Its first group is the same for all files of that AOF.
-var aofPartName = regexp.MustCompile(`^(.+)\.\d+\.(?:base\.rdb|base\.aof|incr\.aof)$`)
-
-// listFiles returns the files to upload, with those of each server adjacent and in load order. Each path holds the data
-// of one server, except that the parts of a multi-part AOF may be given one by one.
-func listFiles(paths []string) ([]upstream.File, error) {
-	var servers [][]upstream.File
-	byAOF := map[string]int{} // index in servers
-	for _, path := range paths {
-		files, err := expandPath(path)
-		if err != nil {
-			return nil, err
-		}
-		if part := aofPartName.FindStringSubmatch(filepath.Clean(path)); part != nil {
-			if i, seen := byAOF[part[1]]; seen {
-				servers[i] = append(servers[i], files...)
-				continue
-			}
-			byAOF[part[1]] = len(servers)
-		}
-		servers = append(servers, files)
+// refuseMultiPartAOF returns an error if path is the directory, the manifest or the base of a multi-part AOF. The base
+// is a valid RDB file, but it lacks the writes in the other parts.
+func refuseMultiPartAOF(path string) error {
+	dir := path
+	if isManifest(path) || strings.HasSuffix(path, ".base.rdb") {
+		dir = filepath.Dir(path)
 	}
-	for _, files := range servers {
-		for i := range files {
-			files[i].Continues = i > 0
-		}
+	entries, _ := os.ReadDir(dir) // Most paths are not directories.
+	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isManifest(e.Name()) }) {
+		return fmt.Errorf("%s belongs to an AOF. %s", path, snapshot.AOFAdvice)
 	}
-	return slices.Concat(servers...), nil
+	return nil
 }
 
-// expandPath returns the files of an AOF directory or manifest, in load order. Any other path is returned unchanged.
-func expandPath(path string) (files []upstream.File, err error) {
-	manifest := path
-	if entries, err := os.ReadDir(path); err == nil {
-		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) != ".manifest" })
-		if len(entries) != 1 {
-			return nil, directoryError(path)
-		}
-		manifest = filepath.Join(path, entries[0].Name())
-	}
-	if filepath.Ext(manifest) != ".manifest" {
-		return []upstream.File{{Name: path}}, nil
-	}
-	text, err := os.ReadFile(manifest)
-	if err != nil {
-		return nil, err
-	}
-	if files, err = parseManifest(string(text), filepath.Dir(manifest)); err != nil {
-		return nil, fmt.Errorf("%s is corrupt: %w", manifest, err)
-	}
-	return files, nil
-}
+func isManifest(path string) bool { return filepath.Ext(path) == ".manifest" }
 
-// directoryError explains what to pass instead of a directory that is not an appendonlydir.
+// directoryError explains what to pass instead of a directory.
 func directoryError(dir string) error {
 	if pathExists(filepath.Join(dir, "troupe-archive")) {
 		return fmt.Errorf("%s is the archive of a continuous backup; to load its newest point, run `troupe restore %s`",
 			dir, suggest.Quote(dir))
 	}
-	return fmt.Errorf("%s is a directory, but not an appendonlydir with exactly one manifest; pass the RDB file, AOF "+
-		"or manifest to import", dir)
-}
-
-// parseManifest parses an AOF manifest and returns the base file followed by the incremental files. File names are
-// resolved against dir.
-func parseManifest(text, dir string) ([]upstream.File, error) {
-	var base, increments []upstream.File
-	var lastSeq int
-	seen := map[string]bool{}
-	for line := range strings.Lines(text) {
-		if line[0] == '#' {
-			continue
-		}
-		tokens, ok := argbuf.Split(line)
-		fields := map[string]string{}
-		for i := 0; i+1 < len(tokens); i += 2 {
-			fields[tokens[i]] = tokens[i+1]
-		}
-		name, kind := fields["file"], fields["type"]
-		seq, err := strconv.Atoi(fields["seq"])
-		file := upstream.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb"}
-		switch {
-		case !ok || len(tokens)%2 != 0 || err != nil || !filepath.IsLocal(name) || !strings.HasSuffix(line, "\n"):
-			return nil, fmt.Errorf("the line %q is malformed or incomplete", line)
-		case kind == "h": // A history file, which an AOF rewrite has superseded.
-			continue
-		case seen[name]:
-			return nil, fmt.Errorf("it lists %s twice", name)
-		case kind == "b" && len(base) > 0:
-			return nil, errors.New("it lists two base files")
-		case kind == "b":
-			base = append(base, file)
-		case kind != "i":
-			return nil, fmt.Errorf("the line %q has an unknown type", line)
-		case len(increments) > 0 && seq != lastSeq+1:
-			return nil, fmt.Errorf("incremental file %d follows file %d", seq, lastSeq)
-		default:
-			increments, lastSeq = append(increments, file), seq
-		}
-		seen[name] = true
-	}
-	switch {
-	case len(seen) == 0:
-		return nil, errors.New("it lists no files")
-	case len(base) == 0 && lastSeq != len(increments):
-		return nil, errors.New("it lists no base file, and its incremental files do not start at 1")
-	}
-	return append(base, increments...), nil
+	return fmt.Errorf("%s is a directory; pass the RDB file to import", dir)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -94,6 +95,11 @@ func (r *restoreRun) run(source string) error {
 		return fmt.Errorf("--at, --to, --users and --settings need an archive, but %s is a file",
 			suggest.Quote(source))
 	}
+	f, _, err := openRDBFile(source) // A wrong file is refused before the user is asked to confirm anything.
+	if err != nil {
+		return err
+	}
+	f.Close()
 	if err := r.checkCluster(); err != nil {
 		return err
 	}
@@ -103,7 +109,7 @@ func (r *restoreRun) run(source string) error {
 func (r *restoreRun) fromArchive(url string) error {
 	h, m, err := r.choosePoint(url)
 	if err != nil {
-		return printable(err)
+		return cmp.Or(refuseMultiPartAOF(url), printable(err))
 	}
 	if r.to != "" {
 		return printable(r.toFile(h, m))
@@ -283,7 +289,7 @@ func (r *restoreRun) load(path string) error {
 		if backup != nil && backup.Point != 0 {
 			r.printUndo(backup.URL, time.UnixMilli(backup.Point))
 		}
-		return r.mergeFiles([]string{path}, r.merge, confirmed)
+		return r.mergeFile(path, r.merge)
 	}
 	began, check := r.began, r.requireEmpty // Clients may have written since checkCluster.
 	if r.replace {

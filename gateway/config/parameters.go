@@ -331,8 +331,7 @@ var parameters = slices.Concat([]parameter{
 		doc: "The size of the log in bytes below which a node does not write checkpoints automatically."},
 	{name: "aof-use-rdb-preamble", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonRedisFiles},
 	{name: "aof-load-truncated", kind: boolean{}, defaultValue: "yes",
-		doc: "Whether a starting node may drop an incomplete write at the end of its log, and an import one at the " +
-			"end of an AOF."},
+		doc: "Whether a starting node may drop an incomplete write at the end of its log."},
 	{name: "aof-rewrite-incremental-fsync", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonRedisFiles},
 	{name: "rdb-save-incremental-fsync", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonRedisFiles},
 	{name: "rdbcompression", kind: boolean{}, defaultValue: "yes",

@@ -17,9 +17,13 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/coordinator/cluster/notice"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
-	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
+
+// AOFAdvice tells an operator how to get the data of a Redis AOF into a cluster. Only Redis can replay its commands
+// exactly.
+const AOFAdvice = "Troupe cannot load an AOF, so start redis-server on it with --appendonly yes, and import from " +
+	"that server with `troupe import redis://HOST:PORT`"
 
 // Load reads the RDB file into one keyspace per shard, and reports whether a file was loaded. epochs holds each shard's
 // epoch. The file is not read if the node has restored shards from its on-disk log. A node with such a log stores the
@@ -51,9 +55,8 @@ func (sv *Saver) Load(
 		aofName := sv.node.Settings.Value(setting)
 		if _, err := sv.node.Disk.Stat(filepath.Join(sv.opts.Dir, aofName)); !errors.Is(err, fs.ErrNotExist) {
 			return false, fmt.Errorf("%s contains a Redis AOF (%s) that may be newer than %s. "+
-				"Nothing was changed. Start in another directory or with another --dir, "+
-				"then load it with `troupe import %s`",
-				sv.opts.Dir, aofName, sv.opts.Name, suggest.Quote(filepath.Join(sv.opts.Dir, aofName)))
+				"Nothing was changed. Start in another directory or with another --dir. %s",
+				sv.opts.Dir, aofName, sv.opts.Name, AOFAdvice)
 		}
 	}
 	began, now := time.Now(), sv.node.Clock.Now()

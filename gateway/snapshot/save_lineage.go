@@ -71,7 +71,7 @@ func (sv *Saver) CheckFiles() {
 		if prev != nil && slices.ContainsFunc(*prev, func(old dump.Stored) bool { return old.Path == f.Path }) {
 			continue
 		}
-		action := fmt.Sprintf("add its missing keys with `troupe import --merge %s`", suggest.Quote(f.Path))
+		action := fmt.Sprintf("add its missing keys with `troupe restore --merge %s`", suggest.Quote(f.Path))
 		if f.Newer {
 			action = "it is newer than the loaded snapshot, so import it as `troupe cluster status` advises"
 		}

@@ -124,7 +124,7 @@ func waitWithoutReplica(st *control.ClusterStatus, n *control.NodeStatus, f *con
 		}
 		if st.Ephemeral(n) {
 			wait.advice += " If it saved a dump.rdb when it stopped, load that afterwards with " +
-				"`troupe import --merge FILE`."
+				"`troupe restore --merge FILE`."
 		}
 	}
 	return wait

@@ -49,7 +49,7 @@ func checkUnloadedSnapshots(c *Cluster) *Finding {
 		details = append(details, f.advice(i == replacement))
 	}
 	details = append(details, "A merge adds the keys that the cluster lacks, and deletes none. Existing keys keep "+
-		"their values unless you add --overwrite. An import does not end this alert: afterwards, move the file out "+
+		"their values unless you add --overwrite. Loading does not end this alert: afterwards, move the file out "+
 		"of its directory. Until then, Troupe never overwrites it.")
 	return warning("snapshot_not_loaded", summary, strings.Join(details, " "))
 }
@@ -58,22 +58,22 @@ func checkUnloadedSnapshots(c *Cluster) *Finding {
 func (f *unloadedFile) advice(mayReplace bool) string {
 	covers := "all slots"
 	if f.Partial {
-		covers = "only " + DescribeSlots(f.SlotCount, f.Slots)
+		covers = "only " + describeSlots(f.SlotCount, f.Slots)
 	}
 	text := fmt.Sprintf("%s on %s was saved at %s and covers %s. ",
 		f.Path, DisplayName(f.node), time.UnixMilli(f.Modified).UTC().Format(time.RFC3339), covers)
 	path := suggest.Quote(f.Path)
 	if !mayReplace {
-		return text + "To load it, run `troupe import --merge " + path + "` on that machine."
+		return text + "To load it, run `troupe restore --merge " + path + "` on that machine."
 	}
 	return text + "It is newer than the snapshot that the cluster loaded. To restore exactly its data, run " +
 		"`troupe import " + path + "` on that machine, which loses all writes since the cluster loaded the older " +
-		"snapshot. To keep those writes, run `troupe import --merge " + path + "` instead, which also keeps the " +
+		"snapshot. To keep those writes, run `troupe restore --merge " + path + "` instead, which also keeps the " +
 		"older snapshot's stale values and the keys that were deleted after it."
 }
 
-// DescribeSlots describes the slots of a partial snapshot, given their number and their ranges.
-func DescribeSlots(count int, ranges string) string {
+// describeSlots describes the slots of a partial snapshot, given their number and their ranges.
+func describeSlots(count int, ranges string) string {
 	return fmt.Sprintf("%s of %s slots (%s)",
 		FormatCount(int64(count)), FormatCount(topology.SlotCount), cmp.Or(ranges, "none"))
 }

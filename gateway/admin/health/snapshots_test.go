@@ -20,7 +20,7 @@ func TestPlainImportIsOfferedForNewerSnapshot(t *testing.T) {
 		}}}},
 	}).Detail
 	if strings.Count(detail, "`troupe import /") != 1 || !strings.Contains(detail, "`troupe import /latest`") ||
-		strings.Count(detail, "`troupe import --merge /") != 4 || !strings.Contains(detail, "move the file out") {
+		strings.Count(detail, "`troupe restore --merge /") != 4 || !strings.Contains(detail, "move the file out") {
 		t.Error(detail)
 	}
 }

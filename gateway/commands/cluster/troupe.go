@@ -46,7 +46,7 @@ var troupeHelpLines = []string{
 	"    Removes a node that is down. YES is required if this would lose keys.",
 	"IMPORT INSPECT <url> | START <url> | STATUS | CHECK | COMPARE | SWITCH | STOP | FILES | DATA <bytes>",
 	"    Runs a step of `troupe import` and returns the import status as JSON. START and FILES delete all keys.",
-	"    After FILES, send the contents of RDB and AOF files with DATA, and finish with an empty DATA.",
+	"    After FILES, send the contents of RDB files with DATA, and finish with an empty DATA.",
 	"KEY-PATTERN LIST | ADD <pattern> | REMOVE <pattern>",
 	"    Manages the patterns, such as bull:*:, whose matching part of a key acts as its hash tag.",
 	"    A pattern can be added or removed only while no key matches it.",

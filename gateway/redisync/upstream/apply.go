@@ -90,7 +90,7 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 			return fatalError{fmt.Errorf("%w: %s", err, databaseAdvice)}
 		}
 		return fatalError{fmt.Errorf("%w; either the source has not replicated an earlier change, "+
-			"or the command uses an option that Troupe does not support; in that case, %s", err, a.advice())}
+			"or the command uses an option that Troupe does not support; in that case, %s", err, unsupportedAdvice)}
 	}
 	return err
 }
@@ -102,13 +102,9 @@ func isGenericError(errReply reply.Error) bool {
 
 const execAbortPrefix = "EXECABORT Transaction discarded because of: "
 
-// advice tells the user what to do about a command that Troupe cannot execute.
-func (a *applier) advice() string {
-	if a.job.upload != nil {
-		return "run BGREWRITEAOF on the source and import the rewritten AOF, or import its RDB file instead"
-	}
-	return "change the source's clients to use only the commands and options that Troupe supports, and import again"
-}
+// unsupportedAdvice tells the user what to do about a command that Troupe cannot execute.
+const unsupportedAdvice = "change the source's clients to use only the commands and options that Troupe supports, " +
+	"and import again"
 
 // run executes n commands, optionally as a transaction, and returns the first error.
 func (a *applier) run(commands []byte, n int, transaction bool) error {
@@ -183,17 +179,17 @@ func classifyError(err error) error {
 var controlCommands = []string{"select", "multi", "exec", "function", "script", "xgroup"}
 
 // checkAllowed is a batchReader filter. It returns an error for a command that Troupe lacks or that no master would
-// propagate, and true for any other. The session has full permissions, so this check keeps a source or a file from
+// propagate, and true for any other. The session has full permissions, so this check keeps a source from
 // changing the cluster's settings or users.
 func (a *applier) checkAllowed(args [][]byte) (bool, error) {
 	name := args[0]
 	switch info := a.job.Server.Table.Lookup(name); {
 	case info == nil:
 		return false, fatalError{fmt.Errorf("the source used %.40q, which Troupe does not support: %s",
-			name, a.advice())}
+			name, unsupportedAdvice)}
 	case info.Flags&(command.Write|command.MayReplicate) == 0 && !slices.Contains(controlCommands, info.Name):
 		return false,
-			fatalError{fmt.Errorf("the source sent %.40q, which is not a write command: %s", name, a.advice())}
+			fatalError{fmt.Errorf("the source sent %.40q, which is not a write command: %s", name, unsupportedAdvice)}
 	}
 	return true, nil
 }

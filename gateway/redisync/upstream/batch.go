@@ -23,8 +23,8 @@ const (
 
 // batch is a sequence of commands to execute.
 type batch struct {
-	encoded   []byte     // the commands in RESP, without MULTI and EXEC
-	functions []byte     // the FUNCTION commands in RESP, if the reader separates them
+	encoded   []byte     // the commands in RESP, without MULTI, EXEC and FUNCTION
+	functions []byte     // the FUNCTION commands in RESP
 	ends      []boundary // where the batch may be split: after each EXEC and each command outside a transaction
 }
 
@@ -46,19 +46,16 @@ type boundary struct {
 	size         int // bytes of batch.encoded
 	functionSize int // bytes of batch.functions
 	commands     int
-	writes       int   // commands other than SELECT
 	transactions int   // completed transactions
 	offset       int64 // bytes of the stream, including skipped commands
 }
 
-// batchReader splits a replication stream or an AOF into batches. A batch never ends inside a transaction, so a broken
+// batchReader splits a replication stream into batches. A batch never ends inside a transaction, so a broken
 // stream leaves no transaction open.
 type batchReader struct {
 	in io.Reader
 	// filter reports whether a command belongs in the batch.
 	filter func(args [][]byte) (bool, error)
-	// separateFunctions puts FUNCTION commands in batch.functions instead of batch.encoded.
-	separateFunctions bool
 	// missingDB is the number of the source's selected database if Troupe has no such database, and 0 otherwise. The
 	// value is shared with the applier, and the reader updates it at each boundary.
 	missingDB *int64
@@ -78,7 +75,7 @@ func (r *batchReader) next() (*batch, error) {
 	missingDB := *r.missingDB
 	for {
 		rest := r.buffer[r.parsed:]
-		if len(rest) > 0 && rest[0] != '*' && rest[0] != '#' { // # starts an annotation in an AOF
+		if len(rest) > 0 && rest[0] != '*' {
 			return b, fatalError{fmt.Errorf("expected a command, found %.40q", rest)}
 		}
 		args, n, parseErr := r.parser.Next(rest, &limits)
@@ -95,9 +92,6 @@ func (r *batchReader) next() (*batch, error) {
 			}
 			continue
 		}
-		if rest[0] == '#' {
-			continue
-		}
 		encoded := rest[:n]
 		wanted, err := r.filter(args)
 		if err != nil {
@@ -109,7 +103,7 @@ func (r *batchReader) next() (*batch, error) {
 		case engine.IsKeyword(args[0], "EXEC"):
 			inTxn, pos.transactions = false, pos.transactions+1
 		case !wanted:
-		case r.separateFunctions && engine.IsKeyword(args[0], "FUNCTION"):
+		case engine.IsKeyword(args[0], "FUNCTION"):
 			b.functions = append(b.functions, encoded...)
 			pos.functionSize = len(b.functions)
 		case engine.IsKeyword(args[0], "SELECT") && len(args) == 2:
@@ -123,7 +117,6 @@ func (r *batchReader) next() (*batch, error) {
 			return b, fatalError{fmt.Errorf("the source wrote to database %d with %.40q: %s",
 				missingDB, args[0], databaseAdvice)}
 		default:
-			pos.writes++
 			b.encoded = append(b.encoded, encoded...)
 			pos.size, pos.commands = len(b.encoded), pos.commands+1
 		}

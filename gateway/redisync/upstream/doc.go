@@ -1,5 +1,5 @@
 // Package upstream imports data from Redis. It makes the cluster replicate a running Redis server, or all masters of a
-// Redis Cluster, until the operator switches writes over to the cluster. It also loads RDB and AOF files into a running
+// Redis Cluster, until the operator switches writes over to the cluster. It also loads RDB files into a running
 // cluster. It implements REPLICAOF and `troupe import`.
 //
 // The import's source is stored as a cluster setting in the catalog. While it is set, all nodes refuse client writes.

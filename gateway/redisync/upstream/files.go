@@ -1,11 +1,8 @@
 package upstream
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/redisync"
-	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // uploadIdleTimeout is the longest allowed pause in an upload.
@@ -36,15 +32,10 @@ const incompleteAdvice = "the cluster has only a part of the keys and refuses cl
 // maxFileList is the maximum size in bytes of the file list at the start of an upload.
 const maxFileList = 1 << 20
 
-// File describes one file of an upload.
+// File describes one RDB file of an upload.
 type File struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
-	// MayBeEmpty is set for a file of a multi-part AOF. Such a file is empty if no writes occurred before the next file
-	// replaced it.
-	MayBeEmpty bool `json:"may_be_empty,omitempty"`
-	// Continues is set for a file of a multi-part AOF that comes from the same server as the file before it.
-	Continues bool `json:"continues,omitempty"`
 }
 
 // upload is the stream that a client sends: one line with a JSON array of File, followed by the contents of those
@@ -154,120 +145,5 @@ func (j *job) readFiles() error {
 			err = fmt.Errorf("%w; the cluster's data is unchanged", err)
 		}
 		return errors.Join(err, swapErr)
-	}
-}
-
-// IsRDB reports whether a file that starts with head is an RDB file, or an AOF with an RDB preamble.
-func IsRDB(head []byte) bool {
-	return bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY"))
-}
-
-// serverFiles is the part of an upload that comes from one server: an RDB file, an AOF, or the files of a multi-part
-// AOF.
-type serverFiles struct {
-	files  []File
-	offset int64 // of the first file in the upload
-
-	// These fields are set when the files are verified.
-	hasCommands bool
-	libraries   []sourceLibraries // of each snapshot
-	migrations  slotMigrations
-}
-
-// readFileList reads the list at the start of an upload, and groups the files by server.
-func readFileList(in *bufio.Reader) (servers []*serverFiles, err error) {
-	list, err := in.ReadSlice('\n')
-	var files []File
-	if err == nil {
-		err = json.Unmarshal(list, &files)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the list of files: %w", err)
-	}
-	offset := int64(len(list))
-	for _, f := range files {
-		if !f.Continues || len(servers) == 0 {
-			servers = append(servers, &serverFiles{offset: offset})
-		}
-		s := servers[len(servers)-1]
-		s.files, offset = append(s.files, f), offset+f.Size
-	}
-	return servers, nil
-}
-
-// serverReader reads the files of one server. It reads each file separately, so that a truncated command in one file is
-// never completed by bytes from the next.
-type serverReader struct {
-	applier *applier
-	readRDB func(name string, in io.Reader) (*rdb.Summary, error)
-	filter  func(args [][]byte) (bool, error) // see batchReader
-	apply   func(*batch) error
-
-	snapshots, writes int    // the number read so far
-	empty             string // the first file that had neither, although it must
-	truncated         bool   // the last file ends within a command or a transaction
-}
-
-// read calls readRDB for each snapshot in the files, and apply for each batch of commands.
-func (r *serverReader) read(files []File, in io.Reader) error {
-	for i, f := range files {
-		content, before := &io.LimitedReader{R: in, N: f.Size}, r.snapshots+r.writes
-		err := r.readFile(f, content, i == len(files)-1)
-		switch {
-		case err != nil:
-			return fmt.Errorf("%s: %w", f.Name, err)
-		case content.N != 0:
-			return fmt.Errorf("%s was truncated while it was being read", f.Name)
-		case r.snapshots+r.writes == before && !f.MayBeEmpty:
-			r.empty = cmp.Or(r.empty, f.Name)
-		}
-	}
-	return nil
-}
-
-// readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
-func (r *serverReader) readFile(f File, file io.Reader, isLast bool) error {
-	if err := r.applier.selectDB(0); err != nil {
-		return err
-	}
-	in := bufio.NewReader(file)
-	for {
-		head, err := in.Peek(len("VALKEY"))
-		if err != nil && err != io.EOF {
-			return err
-		}
-		if !IsRDB(head) {
-			break
-		}
-		if r.writes > 0 {
-			return errors.New("a snapshot cannot follow the commands of an AOF")
-		}
-		sum, err := r.readRDB(f.Name, in)
-		if err != nil {
-			return err
-		}
-		r.snapshots++
-		in = bufio.NewReader(io.MultiReader(bytes.NewReader(sum.Rest), in))
-	}
-	for commands := (&batchReader{in: in, filter: r.filter, missingDB: &r.applier.missingDB}); ; {
-		b, err := commands.next()
-		if len(b.ends) > 0 {
-			r.writes += b.ends[len(b.ends)-1].writes
-			err = cmp.Or(r.apply(b), err)
-		}
-		switch {
-		case err == nil:
-		case err == io.EOF:
-			return nil
-		case err != io.ErrUnexpectedEOF:
-			return err
-		case !isLast:
-			return errors.New("the file ends within a command or a transaction, and it is not the last file")
-		case r.applier.job.Settings.Value("aof-load-truncated") != "yes":
-			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
-		default:
-			r.truncated = true
-			return nil
-		}
 	}
 }

@@ -3,217 +3,94 @@ package upstream
 import (
 	"bufio"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"slices"
-	"strings"
 
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// The commands in an AOF must see only the data of the server that wrote them. FLUSHALL is the obvious case, but any
-// command can name a key that has since moved to another master of a Redis Cluster, and the old master's AOF then ends
-// by deleting it. If an upload comes from several servers, each AOF is therefore replayed by itself in the empty
-// cluster, and the result is set aside as a snapshot. The snapshots of all servers are then loaded together.
-
-// fileImport is the import of one upload.
-type fileImport struct {
-	*job
-	applier *applier
-	staged  *stagedData
-	servers []*serverFiles
-	overlap slotOverlap
-	notes   []string // for Status.Note
-}
+// ErrTrailingBytes is the error for an RDB file that continues after its checksum. An AOF can start with a snapshot,
+// and loading only that part would lose the later writes.
+var ErrTrailingBytes = errors.New("the file continues after its checksum, so it is damaged or an AOF. " +
+	snapshot.AOFAdvice)
 
 // replaceFromUpload parses the upload twice: first to verify it while it is copied to a temporary file, and then to
 // load it from that file.
-func (j *job) replaceFromUpload() (err error) {
-	f := &fileImport{job: j}
-	if f.applier, err = newApplier(j, "files:0"); err != nil {
+func (j *job) replaceFromUpload() error {
+	staged, err := newStagedData(j)
+	if err != nil {
 		return err
 	}
-	defer f.applier.close()
-	if f.staged, err = newStagedData(j); err != nil {
+	defer staged.close()
+	if err := j.verifyUpload(staged); err != nil {
 		return err
 	}
-	defer f.staged.close()
-	if err := f.verify(); err != nil {
-		return err
-	}
-	return j.replaceData(j.ctx, []*stagedData{f.staged}, f.load)
+	return j.replaceData(j.ctx, []*stagedData{staged}, func() error { return j.loadUpload(staged) })
 }
 
-// verify receives and decodes the whole upload.
-func (f *fileImport) verify() (err error) {
-	in := bufio.NewReaderSize(f.staged.record(f.upload), maxFileList)
-	if f.servers, err = readFileList(in); err != nil {
+// verifyUpload receives and decodes the whole upload.
+func (j *job) verifyUpload(staged *stagedData) error {
+	if err := readUpload(staged.record(j.upload), func(name string, in io.Reader) (*rdb.Summary, error) {
+		return staged.verify(name, in, nil)
+	}); err != nil {
 		return err
 	}
-	if len(f.servers) == 0 {
-		return errors.New("the list of files is empty")
-	}
-	var final []sourceLibraries // the libraries that no command can change
-	for _, s := range f.servers {
-		if err := f.verifyServer(s, in); err != nil {
-			return err
-		}
-		if !s.hasCommands {
-			final = append(final, s.libraries...)
-		}
-	}
-	if _, err := in.ReadByte(); err != io.EOF {
-		return cmp.Or(err, errors.New("the upload is longer than its files"))
-	}
-	return checkFilesAgree(final)
-}
-
-func (f *fileImport) verifyServer(s *serverFiles, in io.Reader) error {
-	earlier, last := len(f.staged.libraries), s.files[len(s.files)-1].Name
-	r := serverReader{
-		applier: f.applier,
-		readRDB: func(name string, in io.Reader) (*rdb.Summary, error) {
-			return f.staged.verify(name, in, rdbHooks{slotImport: s.migrations.beginImport})
-		},
-		filter: func(args [][]byte) (bool, error) {
-			if isStep, err := s.migrations.record(args); isStep {
-				return true, err
-			}
-			f.noteReplay(args[0])
-			return f.applier.checkAllowed(args)
-		},
-		apply: func(*batch) error { return nil },
-	}
-	switch err := r.read(s.files, in); {
-	case err != nil:
-		return err
-	case r.empty != "":
-		return fmt.Errorf("%s is neither an RDB file nor an AOF with a complete write", r.empty)
-	case r.snapshots+r.writes == 0:
-		return fmt.Errorf("the files up to %s contain neither a snapshot nor a complete write", last)
-	case len(s.migrations.importing) > 0:
-		return fmt.Errorf("%s: %w", last, rdb.ErrSlotMigration)
-	}
-	if r.truncated {
-		f.notes = append(f.notes, last+" ends with an incomplete command or transaction, which was skipped.")
-	}
-	if r.snapshots == 0 && len(f.servers) > 1 {
-		f.notes = append(f.notes, last+" was read as the AOF of a separate server that started without data.")
-	}
-	s.hasCommands, s.libraries = r.writes > 0, slices.Clone(f.staged.libraries[earlier:])
-	return checkFilesAgree(s.libraries)
-}
-
-// checkFilesAgree returns an error if the function libraries of different files conflict.
-func checkFilesAgree(libraries []sourceLibraries) error {
-	if _, conflict := mergeLibraries(libraries); conflict != "" {
+	if _, conflict := mergeLibraries(staged.libraries); conflict != "" {
 		return fmt.Errorf("the files conflict, because %s; make the servers agree and save them again", conflict)
 	}
 	return nil
 }
 
-// load loads the verified upload into the empty cluster.
-func (f *fileImport) load() (err error) {
-	if len(f.servers) == 1 {
-		err = f.loadAlone(f.servers[0])
-	} else {
-		err = f.merge()
+// loadUpload loads the union of the verified files into the empty cluster.
+func (j *job) loadUpload(staged *stagedData) error {
+	a, err := newApplier(j, "files:0")
+	if err != nil {
+		return err
 	}
-	f.updateStatus(func(s *Status) { s.Warning, s.Note = f.overlap.warning, strings.Join(f.notes, " ") })
+	defer a.close()
+	if err := a.installLibraries(staged.libraries); err != nil {
+		return err
+	}
+	var overlap slotOverlap
+	err = readUpload(staged.replay(), func(_ string, in io.Reader) (*rdb.Summary, error) {
+		overlap.server++
+		return loadKeys(j.ctx, j, in, overlap.add, true)
+	})
+	j.updateStatus(func(s *Status) { s.Warning = overlap.warning })
 	return err
 }
 
-// merge loads the union of the data of several servers.
-func (f *fileImport) merge() error {
-	var libraries []sourceLibraries
-	replayed := map[*serverFiles]*snapshot.Snapshot{}
-	defer func() {
-		for _, snap := range replayed {
-			snap.Close()
-		}
-	}()
-	for _, s := range f.servers {
-		if s.hasCommands {
-			snap, err := f.replayAside(s)
-			if snap != nil {
-				replayed[s] = snap
-			}
-			if err != nil {
-				return err
-			}
-		}
-		libraries = append(libraries, s.libraries...)
+// readUpload calls readRDB for each file in an upload. It fails unless each file is exactly one snapshot.
+func readUpload(stream io.Reader, readRDB func(name string, in io.Reader) (*rdb.Summary, error)) error {
+	in := bufio.NewReaderSize(stream, maxFileList)
+	list, err := in.ReadSlice('\n')
+	var files []File
+	if err == nil {
+		err = json.Unmarshal(list, &files)
 	}
-	if err := checkFilesAgree(libraries); err != nil {
-		return err
+	if err != nil {
+		return fmt.Errorf("cannot read the list of files: %w", err)
 	}
-	if err := f.applier.installLibraries(libraries); err != nil {
-		return err
+	if len(files) == 0 {
+		return errors.New("the list of files is empty")
 	}
-	for _, s := range f.servers {
-		var err error
-		f.overlap.server++
-		if s.hasCommands {
-			err = f.loadSnapshot(f.ctx, replayed[s], rdbHooks{skip: f.overlap.add}, true)
-		} else {
-			err = f.loadFiles(s, f.overlap.add)
+	for _, f := range files {
+		sum, err := readRDB(f.Name, io.LimitReader(in, f.Size))
+		if err == nil && sum.Bytes != f.Size {
+			err = ErrTrailingBytes
 		}
 		if err != nil {
-			return err
+			return fmt.Errorf("%s: %w", f.Name, err)
 		}
 	}
+	if _, err := in.ReadByte(); err != io.EOF {
+		return cmp.Or(err, errors.New("the upload is longer than its files"))
+	}
 	return nil
-}
-
-// replayAside loads a server's files into the empty cluster, takes a snapshot of the result, and empties the cluster
-// again. It replaces s.libraries with those of the result. The caller must close the snapshot, if there is one.
-func (f *fileImport) replayAside(s *serverFiles) (*snapshot.Snapshot, error) {
-	if err := f.loadAlone(s); err != nil {
-		return nil, err
-	}
-	name := s.files[len(s.files)-1].Name
-	snap, err := f.Snapshots.Take(f.ctx)
-	if err != nil {
-		return nil, fmt.Errorf("cannot take a snapshot of the data in %s: %w", name, err)
-	}
-	set, err := f.compileLibraries(snap.Libraries)
-	s.libraries = []sourceLibraries{{name, set}}
-	f.updateStatus(func(s *Status) { s.Keys, s.Applied = 0, 0 }) // The keys are counted when the snapshot is loaded.
-	return snap, cmp.Or(err, f.flushAll(nil))
-}
-
-// loadAlone loads a server's keys and function libraries into the empty cluster.
-func (f *fileImport) loadAlone(s *serverFiles) error {
-	if err := f.applier.installLibraries(s.libraries); err != nil {
-		return err
-	}
-	return f.loadFiles(s, s.migrations.isEverTrimmed)
-}
-
-// loadFiles loads a server's snapshots and applies its commands. skip is rdb.Options.Skip.
-func (f *fileImport) loadFiles(s *serverFiles, skip func(key []byte) bool) error {
-	a := f.applier
-	r := serverReader{
-		applier: a,
-		readRDB: func(_ string, in io.Reader) (*rdb.Summary, error) {
-			return load(f.ctx, a, in, rdbHooks{skip: skip, slotImport: func(string) {}})
-		},
-		filter: s.migrations.newFilter(f.Server.Table),
-		apply: func(b *batch) error {
-			if err := f.awaitActive(f.ctx); err != nil {
-				return err
-			}
-			if err := f.confirmKeyCount(); err != nil { // It can tell only until the first command is applied.
-				return err
-			}
-			return a.apply(b, boundary{}, b.ends[len(b.ends)-1])
-		},
-	}
-	return r.read(s.files, io.NewSectionReader(f.staged.file, s.offset, math.MaxInt64-s.offset))
 }
 
 // slotOverlap detects servers that have keys in the same slot. A file does not record which slots its master owned, so
@@ -224,7 +101,7 @@ type slotOverlap struct {
 	warning string
 }
 
-// add records a key of the current server. It serves as rdb.Options.Skip, and never skips the key.
+// add records a key of the current server. It is a skipFunc that skips nothing.
 func (o *slotOverlap) add(key []byte) (skip bool) {
 	n := slot.Of(key)
 	if o.first[n] = cmp.Or(o.first[n], o.server); o.first[n] != o.server && o.warning == "" {

@@ -62,7 +62,7 @@ func (l *masterLink) receive() (err error) {
 	l.id.Store(pos.id)
 	l.offset.Store(pos.offset)
 	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) {
-		return l.staged.verify(l.addr, l.staged.record(in), rdbHooks{skip: l.isUnowned})
+		return l.staged.verify(l.addr, l.staged.record(in), l.isUnowned)
 	})
 	var fatalErr fatalError
 	if errors.As(err, &fatalErr) && errors.Is(fatalErr.error, rdb.ErrSlotMigration) {
@@ -110,8 +110,7 @@ func (l *masterLink) load() (err error) {
 	if l.applier, err = newApplier(l.job, l.addr); err != nil {
 		return err
 	}
-	_, err = load(l.ctx, l.applier, l.staged.replay(), rdbHooks{skip: l.skipUnownedKey})
-	return err
+	return load(l.ctx, l.applier, l.staged.replay(), l.skipUnownedKey)
 }
 
 func (l *masterLink) close() {
@@ -188,7 +187,7 @@ func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 		ackRequested = ackRequested || engine.IsKeyword(args[0], "REPLCONF")
 		return l.shouldApply(args)
 	}
-	r := &batchReader{in: in, filter: filter, separateFunctions: true, missingDB: &l.applier.missingDB}
+	r := &batchReader{in: in, filter: filter, missingDB: &l.applier.missingDB}
 	for {
 		b, err := r.next()
 		if err := cmp.Or(l.apply(b), err); err != nil {

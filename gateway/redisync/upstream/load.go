@@ -75,35 +75,31 @@ func loadRepartitioned(t *saga.Tx, ops []byte) {
 	t.Out.OK()
 }
 
-// rdbHooks holds the optional callbacks of the same names in rdb.Options.
-type rdbHooks struct {
-	skip       func(key []byte) bool
-	slotImport func(name string)
-}
+// skipFunc reports whether to leave a key out; see rdb.Options.Skip. If it is nil, all keys are read.
+type skipFunc func(key []byte) bool
 
 // rdbOptions returns the options for decoding a snapshot into shards with the given slots.
 func rdbOptions(
-	srv *session.Server, slots *topology.Slots, hooks rdbHooks, emit func(index int, ops []byte) ([]byte, error),
+	srv *session.Server, slots *topology.Slots, skip skipFunc, emit func(index int, ops []byte) ([]byte, error),
 ) rdb.Options {
 	return rdb.Options{Config: srv.Shards.Config(), Now: srv.Clock.UnixMilli(), Shards: slots.Shards(),
-		Shard: slots.Shard, KeyPatterns: slots.KeyPatterns(), Emit: emit, Skip: hooks.skip,
-		SlotImport: hooks.slotImport}
+		Shard: slots.Shard, KeyPatterns: slots.KeyPatterns(), Emit: emit, Skip: skip}
 }
 
 // load adds the keys of a snapshot to the cluster, and then selects the database in which the commands after the
 // snapshot start.
-func load(ctx context.Context, a *applier, in io.Reader, hooks rdbHooks) (*rdb.Summary, error) {
-	sum, err := loadKeys(ctx, a.job, in, hooks, true)
+func load(ctx context.Context, a *applier, in io.Reader, skip skipFunc) error {
+	sum, err := loadKeys(ctx, a.job, in, skip, true)
 	if err == nil {
 		db, _ := strconv.Atoi(sum.Properties["repl-stream-db"])
 		err = a.selectDB(int64(max(db, 0)))
 	}
-	return sum, fatalIfMalformed(err)
+	return fatalIfMalformed(err)
 }
 
 // loadKeys adds the keys of an RDB file to the cluster. fromSource is true for imported keys, which count toward the
 // progress and must fit within maxmemory, and false for the keys that a rollback restores.
-func loadKeys(ctx context.Context, j *job, in io.Reader, hooks rdbHooks, fromSource bool) (*rdb.Summary, error) {
+func loadKeys(ctx context.Context, j *job, in io.Reader, skip skipFunc, fromSource bool) (*rdb.Summary, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var queues [numLoaders]chan func() error // all batches of a shard use the same queue, which keeps them in order
@@ -119,7 +115,7 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, hooks rdbHooks, fromSou
 		})
 	}
 	slots := j.Server.Topology.Load().Slots
-	opts := rdbOptions(j.Server, slots, hooks, func(index int, ops []byte) ([]byte, error) {
+	opts := rdbOptions(j.Server, slots, skip, func(index int, ops []byte) ([]byte, error) {
 		queues[index%numLoaders] <- func() error { return sendOps(ctx, j, slots, index, ops, fromSource) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
 	})

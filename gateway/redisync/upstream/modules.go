@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -21,19 +20,6 @@ const (
 	unknownSettingsWarning = "The source refuses CONFIG GET. Make sure that its settings bf-* and cf-* equal the " +
 		"cluster's, or filters that change during the import can differ."
 )
-
-const replayedAOFNote = "Warning: the AOF has commands for JSON or the probabilistic types, whose results can differ " +
-	"from the source's. Filters can lose items unless the settings bf-* and cf-* equal the source's. For an exact " +
-	"copy, import an RDB file."
-
-// noteReplay warns about a command in an AOF if it belongs to one of the modules, because no check can follow.
-func (f *fileImport) noteReplay(name []byte) {
-	info := f.Server.Table.Lookup(name)
-	if info != nil && (info.Module == command.JSONModule || info.Module == command.BloomModule) &&
-		!slices.Contains(f.notes, replayedAOFNote) {
-		f.notes = append(f.notes, replayedAOFNote)
-	}
-}
 
 // checkReplay adds the reasons why a master's commands may have other effects in the cluster to si.ReplayWarnings.
 // info is the master's reply to INFO.

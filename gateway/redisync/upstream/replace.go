@@ -22,7 +22,7 @@ import (
 
 // The cluster's data is replaced in three steps. First, the job receives the new data into temporary files and decodes
 // all of it, without changing the cluster. Second, it takes a snapshot of the existing data. Third, it empties the
-// cluster and loads the new data. If loading fails, for example because of a bad command in an AOF, the job restores
+// cluster and loads the new data. If loading fails, for example because a node reaches maxmemory, the job restores
 // the snapshot.
 
 // stagedData is replacement data in a temporary file.
@@ -52,13 +52,13 @@ func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.
 func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
 
 var errPartialSnapshot = fatalError{errors.New("the snapshot covers only some slots, so it cannot replace all keys; " +
-	"import it with --merge")}
+	"add its keys with `troupe restore --merge FILE`")}
 
 // verify decodes a whole RDB file and discards the keys. origin names its master or file.
-func (s *stagedData) verify(origin string, in io.Reader, hooks rdbHooks) (*rdb.Summary, error) {
+func (s *stagedData) verify(origin string, in io.Reader, skip skipFunc) (*rdb.Summary, error) {
 	srv := s.job.Server
 	slots := srv.Topology.Load().Slots
-	opts := rdbOptions(srv, slots, hooks, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
+	opts := rdbOptions(srv, slots, skip, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
 	opts.Strict, opts.MaxValue = true, opts.Config.MaxMemory
 	opts.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
 	sum, err := rdb.Read(in, opts)
@@ -165,8 +165,7 @@ func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
 // contains duplicate keys, whether in one file or in different files, because one value then overwrites the other.
 func (j *job) confirmKeyCount() error {
 	loaded := j.currentStatus()
-	// The commands of an AOF may have added and removed keys, and SCAN may return a key twice.
-	if loaded.Applied > 0 || loaded.Source.WithoutPSYNC {
+	if loaded.Source.WithoutPSYNC { // SCAN may return a key twice.
 		return nil
 	}
 	conn, err := j.Connect(j.Server.UpstreamOpener("import:0"))
@@ -214,15 +213,15 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	if err := j.flushAll(previous.Libraries); err != nil {
 		return err
 	}
-	// Skip the maxmemory check, because the data of a full cache slightly exceeds maxmemory.
-	if err := j.loadSnapshot(ctx, previous, rdbHooks{}, false); err != nil {
+	if err := j.loadSnapshot(ctx, previous); err != nil {
 		return err
 	}
 	return j.publish(ctx, redisync.UpstreamDown)
 }
 
-// loadSnapshot is loadKeys for a snapshot that was taken of this cluster.
-func (j *job) loadSnapshot(ctx context.Context, snap *snapshot.Snapshot, hooks rdbHooks, fromSource bool) error {
+// loadSnapshot is loadKeys for a snapshot that was taken of this cluster. It skips the maxmemory check, because the
+// data of a full cache slightly exceeds maxmemory.
+func (j *job) loadSnapshot(ctx context.Context, snap *snapshot.Snapshot) error {
 	in, out := io.Pipe()
 	written := make(chan struct{})
 	go func() {
@@ -230,7 +229,7 @@ func (j *job) loadSnapshot(ctx context.Context, snap *snapshot.Snapshot, hooks r
 		_, err := snap.WriteRDB(ctx, out, snapshot.WriteOptions{})
 		out.CloseWithError(err)
 	}()
-	_, err := loadKeys(ctx, j, in, hooks, fromSource)
+	_, err := loadKeys(ctx, j, in, nil, false)
 	in.Close()
 	<-written
 	return err

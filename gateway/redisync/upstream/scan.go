@@ -90,7 +90,7 @@ func (s *scanner) receive() (err error) {
 	if err := s.writeSnapshot(conn); err != nil {
 		return err
 	}
-	_, err = s.staged.verify(s.addr, s.staged.replay(), rdbHooks{})
+	_, err = s.staged.verify(s.addr, s.staged.replay(), nil)
 	s.staged.libraries = []sourceLibraries{libraries}
 	return err
 }

@@ -3,7 +3,6 @@ package dump
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math/bits"
 	"strconv"
 	"strings"
@@ -92,11 +91,4 @@ func PartialSlots(summary *rdb.Summary) *SlotSet {
 		return s
 	}
 	return &SlotSet{}
-}
-
-// ReadPartialSlots is like PartialSlots, but reads only the start of a file. It returns nil if that is not the start of
-// an RDB file.
-func ReadPartialSlots(file io.Reader) *SlotSet {
-	summary, _ := readHeader(io.LimitReader(file, headerBytes)) // The end of the header is an error.
-	return PartialSlots(summary)
 }

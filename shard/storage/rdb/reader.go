@@ -43,9 +43,6 @@ type Options struct {
 	Progress func(keys int)
 	// Skip, if not nil, is called once for each key and reports whether to leave it out. It must not retain the key.
 	Skip func(key []byte) bool
-	// SlotImport, if not nil, receives the name of each slot migration that Valkey was receiving when it wrote the
-	// file. Otherwise such a file is refused with ErrSlotMigration.
-	SlotImport func(name string)
 	// Visit, if not nil, is called after each key that counts toward Summary.Keys. It must not retain the record. If it
 	// returns an error, Read stops.
 	Visit func(*Record) error
@@ -198,7 +195,7 @@ func (r *reader) next() bool {
 		r.skipModuleData()
 	case opVendor:
 		if r.Version >= codec.FirstValkey {
-			r.readSlotImport()
+			r.Fail("%w", ErrSlotMigration)
 		} else {
 			r.Fail("module metadata attached to a key, which %w", ErrUnsupported)
 		}
@@ -210,19 +207,6 @@ func (r *reader) next() bool {
 
 // ErrSlotMigration is the error for a snapshot that Valkey wrote while it was importing slots from another node.
 var ErrSlotMigration = errors.New("the source was in the middle of a slot migration: retry after it has finished")
-
-// readSlotImport reads the name of a slot migration, and skips its slot ranges.
-func (r *reader) readSlotImport() {
-	if r.opts.SlotImport == nil {
-		r.Fail("%w", ErrSlotMigration)
-		return
-	}
-	r.opts.SlotImport(string(r.Text()))
-	for n := r.Length(); n > 0 && r.Err() == nil; n-- {
-		r.Length()
-		r.Length()
-	}
-}
 
 // setExpiry sets the expiry of the next key. A time before 1970 is clamped so that it still counts as expired.
 func (r *reader) setExpiry(expiry int64) { r.Expiry = max(expiry, 1) }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
@@ -25,7 +23,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// A merge adds the keys of RDB files to a cluster that keeps serving. Unlike an import that replaces all keys, it runs
+// A merge adds the keys of an RDB file to a cluster that keeps serving. Unlike an import, the merge runs
 // in this process and sends one RESTORE for each key. RESTORE refuses a key that exists, so a merge cannot undo a
 // client's write, and an interrupted merge can be repeated.
 
@@ -38,12 +36,9 @@ const (
 // verifyProgressKeys is the number of keys that are verified between two progress lines.
 const verifyProgressKeys = 100_000
 
-var errMergeSource = errors.New("only RDB files can be merged into a cluster; an AOF or a server can only replace " +
-	"all keys")
-
 var errClusterFull = errors.New("the cluster has reached maxmemory")
 
-// mergeFlags holds the flags of `troupe import` that select a merge.
+// mergeFlags holds the flags of `troupe restore` that select a merge.
 type mergeFlags struct {
 	merge, overwrite bool
 	slots            *dump.SlotSet // nil selects all slots
@@ -63,23 +58,6 @@ func (m *mergeFlags) add(cmd *cobra.Command) {
 
 func (m *mergeFlags) given() bool { return m.merge || m.overwrite || m.slots != nil }
 
-// reportPartialSnapshots names the partial snapshots among the files, and reports whether there are any.
-func (r *importRun) reportPartialSnapshots(paths []string) (found bool) {
-	for _, path := range paths {
-		f, _, err := openRedisFile(upstream.File{Name: path})
-		if err != nil {
-			continue // The path may be an appendonlydir. Otherwise, the import reports the error.
-		}
-		if slots := dump.ReadPartialSlots(f); slots != nil {
-			r.printf("%s covers only %s, so it is merged into the cluster, and no key is deleted.",
-				path, health.DescribeSlots(slots.Len(), slots.String()))
-			found = true
-		}
-		f.Close()
-	}
-	return found
-}
-
 // mergeRun holds the state of a merge.
 type mergeRun struct {
 	*importRun
@@ -95,32 +73,22 @@ type mergeRun struct {
 	evictedBefore                   int64 // see evictedKeys
 }
 
-// mergeFiles merges RDB files into the cluster. It verifies all files before it changes anything. Unless the flags ask
-// to overwrite keys, a key that is in several files gets its value from the first.
-func (r *importRun) mergeFiles(paths []string, flags mergeFlags, confirm func() error) error {
+// mergeFile merges an RDB file into the cluster. It verifies the file before it changes anything.
+func (r *importRun) mergeFile(path string, flags mergeFlags) error {
 	m := &mergeRun{importRun: r, mergeFlags: flags}
 	if err := m.readSettings(); err != nil {
 		return err
 	}
-	for _, path := range paths {
-		if _, err := m.scan(path, m.verify); err != nil {
-			return fmt.Errorf("%w\nThe cluster's data is unchanged", err)
-		}
-	}
-	if m.overwrite {
-		if err := confirm(); err != nil {
-			return err
-		}
+	if _, err := m.scan(path, m.verify); err != nil {
+		return fmt.Errorf("%w\nThe cluster's data is unchanged", err)
 	}
 	m.began, m.evictedBefore = time.Now(), m.evictedKeys()
-	for _, path := range paths {
-		switch err := m.load(path); {
-		case errors.Is(err, errClusterFull):
-			return fmt.Errorf("%w\nThe merge is incomplete. Raise maxmemory, add nodes or delete keys, and then run "+
-				"the same command again", err)
-		case err != nil:
-			return fmt.Errorf("%w\nThe merge is incomplete. Run the same command again to finish it", err)
-		}
+	switch err := m.load(path); {
+	case errors.Is(err, errClusterFull):
+		return fmt.Errorf("%w\nThe merge is incomplete. Raise maxmemory, add nodes or delete keys, and then run "+
+			"the same command again", err)
+	case err != nil:
+		return fmt.Errorf("%w\nThe merge is incomplete. Run the same command again to finish it", err)
 	}
 	m.printSummary()
 	return nil
@@ -150,18 +118,11 @@ func (m *mergeRun) readSettings() error {
 
 // scan decodes an RDB file, and calls visit for each key that is in the selected slots and has not expired.
 func (m *mergeRun) scan(path string, visit func(io.ReaderAt, *rdb.Record) error) (*rdb.Summary, error) {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a directory, but only RDB files can be merged into a cluster", path)
-	}
-	f, size, err := openRedisFile(upstream.File{Name: path})
+	f, size, err := openRDBFile(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	head := make([]byte, len("VALKEY"))
-	if n, _ := f.ReadAt(head, 0); !upstream.IsRDB(head[:n]) {
-		return nil, fmt.Errorf("%s: %w", path, errMergeSource)
-	}
 	summary, err := rdb.Read(f, rdb.Options{
 		Config: engine.DefaultConfig(), Now: time.Now().UnixMilli(), Shards: 1, Shard: func(uint16) int { return 0 },
 		Emit: func(_ int, ops []byte) ([]byte, error) { return ops, context.Cause(m.ctx) },
@@ -169,8 +130,8 @@ func (m *mergeRun) scan(path string, visit func(io.ReaderAt, *rdb.Record) error)
 		// The decoded operations are discarded, because RESTORE takes a value as it is stored in the file.
 		Visit: func(record *rdb.Record) error { return visit(f, record) },
 	})
-	if err == nil && summary.Bytes != size { // The snapshot is the preamble of an AOF.
-		err = errMergeSource
+	if err == nil && summary.Bytes != size {
+		err = upstream.ErrTrailingBytes
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -189,7 +150,7 @@ func (m *mergeRun) verify(_ io.ReaderAt, record *rdb.Record) error {
 	return nil
 }
 
-// load merges one file. With --slots, it leaves the function libraries alone, because they belong to no slot.
+// load merges the file. With --slots, it leaves the function libraries alone, because they belong to no slot.
 func (m *mergeRun) load(path string) error {
 	summary, err := m.scan(path, m.restore)
 	if err != nil {
@@ -332,7 +293,7 @@ func (m *mergeRun) printSummary() {
 	}
 	m.printf("%s in %.1f s. %s", text, time.Since(m.began).Seconds(), deleted)
 	if m.kept > 0 {
-		m.printf("%s already existed. Existing keys were not changed. To replace them with the values in the files, "+
+		m.printf("%s already existed. Existing keys were not changed. To replace them with the values in the backup, "+
 			"run the command again with --overwrite.", formatKeys(m.kept))
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -58,29 +57,23 @@ func writePartialSnapshot(t *testing.T, slots string, keys ...string) string {
 
 // In these tests, the keys b, c and a are in the slots 3300, 7365 and 15495.
 
-func TestImportOfPartialSnapshotDeletesNothing(t *testing.T) {
+func TestMergeOfPartialSnapshotDeletesNothing(t *testing.T) {
 	port, c := startWithKeys(t, "MSET a survived {b}new survived")
 	first, second := writePartialSnapshot(t, "0-4095", "b", "{b}new"), writePartialSnapshot(t, "4096-8191", "c")
-	expectText(t, "covers only 4,096 of 16,384 slots (0-4095)", "import", first, second, "--yes", "--port", port)
+	expectText(t, "`troupe restore --merge FILE", "import", first, second, "--yes", "--port", port)
+	expectText(t, "covers only some slots", "restore", first, "--replace", "--yes", "--port", port)
+	c.Expect("DBSIZE", ":2")
+	expectText(t, "Added 1 key", "restore", first, "--merge", "--port", port)
+	expectText(t, "Added 1 key", "restore", second, "--merge", "--port", port)
 	c.Expect("MGET a {b}new b c", `["survived" "survived" "file" "file"]`)
 
-	expectText(t, "Pass --yes", "import", first, "--overwrite", "--port", port)
-	expectText(t, "Wrote 2 keys", "import", first, "--overwrite", "--yes", "--port", port)
+	expectText(t, "Pass --yes", "restore", first, "--overwrite", "--port", port)
+	expectText(t, "Wrote 2 keys", "restore", first, "--overwrite", "--yes", "--port", port)
 	c.Expect("MGET a {b}new", `["survived" "file"]`)
-
-	// The node protects the keys too, because it cannot rely on the client to recognize the file.
-	node := &nodeClient{host: "127.0.0.1"}
-	node.port, _ = strconv.Atoi(port)
-	defer node.close()
-	run := &importRun{ctx: t.Context(), node: node, out: &syncBuffer{}}
-	err := run.fromFiles([]string{first}, func() error { return nil })
-	if !strings.Contains(fmt.Sprint(err), "--merge") {
-		t.Errorf("replacing all keys with a partial snapshot returned %v", err)
-	}
 	c.Expect("DBSIZE", ":4")
 }
 
-func TestImportOfSomeSlots(t *testing.T) {
+func TestMergeOfSomeSlots(t *testing.T) {
 	large := strings.Repeat("0123456789", 200_000)
 	_, source := startWithKeys(t, "MSET a old b old {b}kept old c old", "SET {b}large "+large,
 		"HSET {b}hash f v", "HPEXPIREAT {b}hash 9000000000000 FIELDS 1 f", "PEXPIREAT b 9000000000001",
@@ -93,44 +86,40 @@ func TestImportOfSomeSlots(t *testing.T) {
 	file := saveSnapshot(t, source)
 
 	port, c := startWithKeys(t, "SET {b}kept new", "SET other new")
-	expectText(t, "1 key already existed", "import", file, "--slots", "3000-4000,7365", "--port", port)
+	expectText(t, "1 key already existed", "restore", file, "--slots", "3000-4000,7365", "--port", port)
 	c.Expect("MGET a b {b}kept c other", `[nil "old" "new" "old" "new"]`)
 	c.Expect("PEXPIRETIME b", ":9000000000001")
 	c.Expect("HPEXPIRETIME {b}hash FIELDS 1 f", "[:9000000000000]")
 	c.Expect("STRLEN {b}large", fmt.Sprint(":", len(large)))
 	c.Expect("FUNCTION LIST", "[]")
 
-	expectText(t, "Added 1 key and 1 function library", "import", file, "--merge", "--port", port)
-	expectText(t, "Added 0 keys in", "import", file, "--merge", "--port", port)
+	expectText(t, "Added 1 key and 1 function library", "restore", file, "--merge", "--port", port)
+	expectText(t, "Added 0 keys in", "restore", file, "--merge", "--port", port)
 	c.Expect("FCALL one 0", ":1")
 	c.Expect("SELECT 3", "+OK")
 	c.Expect("LRANGE {b}list 0 -1", `["x" "y"]`)
 	c.Expect("DBSIZE", fmt.Sprint(":", 2*maxMergeBatchKeys+1))
 
 	c.Expect("CONFIG SET proto-max-bulk-len 1mb", "+OK")
-	expectText(t, `"{b}large" exceeds proto-max-bulk-len`, "import", file, "--merge", "--port", port)
+	expectText(t, `"{b}large" exceeds proto-max-bulk-len`, "restore", file, "--merge", "--port", port)
 }
 
 // A key pattern changes the slot of a key, so --slots must select keys as the cluster places them.
-func TestImportOfSomeSlotsFollowsKeyPatterns(t *testing.T) {
+func TestMergeOfSomeSlotsFollowsKeyPatterns(t *testing.T) {
 	port := startTestNode(t, nil, func(cfg *server.Config) { cfg.KeyPatterns, _ = topology.NewKeyPatterns("b") })
 	file := writePartialSnapshot(t, "0-16383", "b1", "b2", "c")
-	expectText(t, "Added 2 keys", "import", file, "--slots", "3300", "--port", port)
+	expectText(t, "Added 2 keys", "restore", file, "--slots", "3300", "--port", port)
 }
 
 func TestMergeRejectsBadInput(t *testing.T) {
 	port, c := startWithKeys(t)
 	good, damaged := writePartialSnapshot(t, "0-4095", "b"), writePartialSnapshot(t, "4096-8191", "c")
 	content, _ := os.ReadFile(damaged)
-	aof := filepath.Join(t.TempDir(), "appendonly.aof")
-	if err := errors.Join(os.WriteFile(damaged, bytes.Replace(content, []byte("file"), []byte("fill"), 1), 0o600),
-		os.WriteFile(aof, append(content, "*1\r\n$5\r\nMULTI\r\n"...), 0o600)); err != nil {
+	if err := os.WriteFile(damaged, bytes.Replace(content, []byte("file"), []byte("fill"), 1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	expectText(t, "the file is damaged", "import", good, damaged, "--port", port)
-	expectText(t, "only RDB files can be merged", "import", good, aof, "--port", port)
-	expectText(t, "only RDB files can be merged", "import", "redis://127.0.0.1:1", "--merge", "--port", port)
-	expectText(t, "not a slot", "import", good, "--slots", "5-16384", "--port", port)
-	expectText(t, "at least one slot", "import", good, "--slots", "", "--port", port)
+	expectText(t, "the file is damaged", "restore", damaged, "--merge", "--port", port)
+	expectText(t, "not a slot", "restore", good, "--slots", "5-16384", "--port", port)
+	expectText(t, "at least one slot", "restore", good, "--slots", "", "--port", port)
 	c.Expect("DBSIZE", ":0")
 }
