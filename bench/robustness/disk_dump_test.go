@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -18,10 +17,8 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 		flags []string
 		says  string
 	}{
-		{[]string{"--save", "3600 1", "--appendonly", "no"}, "saved to "},
-		// The node restarts as a member of its existing cluster.
+		{[]string{"--save", "", "--appendonly", "no"}, "in memory only"},
 		{[]string{"--save", "3600 1", "--appendonly", "no"}, "Loaded 3,001 keys from dump.rdb"},
-		{[]string{"--save", "3600 1", "--appendfsync", "always"}, "Loaded 3,001 keys from dump.rdb"},
 		{nil, "persisted in "},
 	} {
 		c := newCluster(t, 1, step.flags...)
@@ -43,18 +40,16 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 		if got := n.mustDo("FCALL", "f", "0"); got != "7" {
 			t.Errorf("%v: the function returned %s", step.flags, got)
 		}
-		if i > 1 {
+		if i > 0 {
 			n.kill()
 			if err := os.Remove(filepath.Join(dir, "dump.rdb")); err != nil && !os.IsNotExist(err) {
 				t.Fatal(err)
 			}
 			continue
 		}
-		n.signal(syscall.SIGTERM)
-		<-n.done
-		if i == 0 {
-			continue
-		}
+		expectReply(t, n.addr(), `"no"`, "CONFIG", "GET", "appendonly")
+		n.mustDo("SAVE")
+		n.terminate()
 		// Keep only dump.rdb, as if it had been copied here.
 		for _, other := range []string{"catalog", "node.json", "incarnation.json"} {
 			if err := os.RemoveAll(filepath.Join(dir, other)); err != nil {

@@ -203,7 +203,7 @@ func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 	if slices.Contains(cmd.Args, "--tls-dir") { // The directory has a secret, which the variable would override.
 		cmd.Env = slices.DeleteFunc(cmd.Env, func(e string) bool { return strings.HasSuffix(e, target.ClusterSecret) })
 	}
-	cmd.Env = append(cmd.Env, noSave)
+	cmd.Env = slices.Insert(cmd.Env, 0, noSave) // The caller's variables override it.
 	cmd.Stdout, cmd.Stderr = &p.stdout, &p.stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

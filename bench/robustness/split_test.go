@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -185,8 +186,11 @@ func (n *node) forceRecovery() {
 // TestSplitDuringShutdown checks that a node without a log saves all keys if it is stopped during a split.
 func TestSplitDuringShutdown(t *testing.T) {
 	t.Parallel()
-	c := startWithDirs(t, 1, "--appendonly", "no", "--save", "3600 1")
+	c, dir := newCluster(t, 1, "--save", "3600 1"), t.TempDir()
 	n := c.nodes[0]
+	n.wrap = func(cmd *exec.Cmd) { cmd.Dir = dir }
+	c.start(n)
+	c.awaitBalanced(n)
 	populate(t, n, 500)
 	c.split(0, n)
 	_ = dial(t, n.addr()).SendRaw([]byte("TROUPE SPLIT 1 n1\r\n"))

@@ -234,8 +234,8 @@ type DumpConfig struct {
 	Save string
 	// Load makes the node load the file if it bootstraps a cluster.
 	Load bool
-	// NoLog disables the on-disk log (appendonly no) even if Cluster.Dir is set, so keys are persisted only in the RDB
-	// file. Otherwise Sync is the appendfsync policy, with "" meaning the default.
+	// NoLog disables the on-disk log even if Cluster.Dir is set, for a node that persists no keys and so has no save
+	// points either. Otherwise Sync is the appendfsync policy, with "" meaning the default.
 	NoLog bool
 	Sync  string
 }

@@ -113,8 +113,17 @@ func addForeignFlags(f *pflag.FlagSet) {
 }
 
 // usesChangeLog reports whether the node logs every change to disk. value returns the value of a flag.
+//
+// Save points in a directory imply the log, because a cluster of several nodes cannot restart from their snapshots.
 func usesChangeLog(value func(name string) string) bool {
-	return value("dir") != "" && value("appendonly") == "yes" && value("witness") != "true"
+	save := strings.TrimSpace(value("save"))
+	persists := value("appendonly") == "yes" || save != "" && save != noSave
+	return persists && value("dir") != "" && value("witness") != "true"
+}
+
+// flagValues returns a function that returns the value of a flag.
+func flagValues(flags *pflag.FlagSet) func(name string) string {
+	return func(name string) string { return flags.Lookup(name).Value.String() }
 }
 
 // conditionalFlags lists the flags that have an effect only in combination with other settings.
@@ -137,6 +146,11 @@ var conditionalFlags = []struct {
 		names:   []string{"appendfsync", "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size"},
 		reason:  "appendonly is no",
 		applies: usesChangeLog,
+	},
+	{
+		names:   []string{"appendonly"},
+		reason:  `a node with a directory logs every change, unless save "" is set too`,
+		applies: func(value func(string) string) bool { return value("appendonly") == "yes" || !usesChangeLog(value) },
 	},
 	{
 		names:   []string{"appendonly", "save", "dbfilename"},
@@ -175,9 +189,8 @@ func ineffectiveFlags(flags *pflag.FlagSet) (notes []string) {
 	for _, group := range foreignDirectives {
 		report(group.names, group.reason)
 	}
-	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	for _, group := range conditionalFlags {
-		if !group.applies(value) {
+		if !group.applies(flagValues(flags)) {
 			report(group.names, group.reason)
 		}
 	}

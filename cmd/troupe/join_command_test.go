@@ -19,7 +19,8 @@ func TestJoinOptionsMatchTheMembers(t *testing.T) {
 	}{
 		{"--port 7000", true, local, ""},
 		{"--dir d --appendfsync always", true, local, "--dir DATA_DIR --appendfsync always"},
-		{"--dir d --appendonly no", true, local, "--dir DATA_DIR --appendonly no"},
+		{`--dir d --appendonly no --save ""`, true, local, `--dir DATA_DIR --appendonly no --save ""`},
+		{"--dir d --appendonly no", true, suggest.Members{SameHost: true, Persistent: true}, "--dir DATA_DIR"},
 		{"--witness", true, suggest.Members{SameHost: true, Persistent: true, Zoned: true},
 			"--dir DATA_DIR --zone ZONE"},
 		{"--bind 0.0.0.0", true, local, "--bind 0.0.0.0 --advertise 127.0.0.1"},

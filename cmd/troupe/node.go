@@ -94,8 +94,9 @@ func (n *nodeOptions) addFlags(f *pflag.FlagSet) {
 	setSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients",
 		"enable-debug-command")
 	setSection(f, "Monitoring", "console-port", "log-level")
-	f.Var(&n.appendOnly, "appendonly", "log every change to disk, instead of only saving dump.rdb (`yes|no`)\n"+
-		"the default is yes with --dir and no otherwise. Without --dir, yes uses the working directory")
+	f.Var(&n.appendOnly, "appendonly", "log every change to disk (`yes|no`)\n"+
+		"with --dir, the log is on unless both --appendonly no and --save \"\" are set. Without --dir, it is off "+
+		"unless this flag is set to yes, which uses the working directory")
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "",
 		"fsync `policy` for the log: always, everysec or no (default: everysec)")
 	setSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")

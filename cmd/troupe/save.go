@@ -17,9 +17,9 @@ const noSave = `""`
 // dumpName is Redis's default name for the snapshot file.
 const dumpName = "dump.rdb"
 
-// configureSnapshots configures where and when the node saves snapshots. save is the value of --save, and saveExplicit
-// is true if the user set it.
-func configureSnapshots(cfg *server.Config, save string, saveExplicit bool) error {
+// configureSnapshots configures where and when the node saves snapshots. save is the value of --save, and wanted is
+// true if the user expects snapshots even if the node has a log.
+func configureSnapshots(cfg *server.Config, save string, wanted bool) error {
 	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {
 		save = ""
@@ -31,7 +31,7 @@ func configureSnapshots(cfg *server.Config, save string, saveExplicit bool) erro
 	cfg.Dump.Load = save != ""
 	if cfg.Cluster.Dir != "" {
 		cfg.Dump.Dir = cfg.Cluster.Dir
-		if saveExplicit || cfg.Dump.NoLog {
+		if wanted {
 			cfg.Dump.Save = save
 		}
 		return nil
@@ -51,11 +51,9 @@ func describePersistence(cfg *server.Config) string {
 	case cfg.Cluster.Witness:
 		return "none; a witness only votes, and forwards client commands to the data nodes"
 	case cfg.Cluster.Dir != "" && !cfg.Dump.NoLog:
-		return "persisted in " + cfg.Cluster.Dir
-	case cfg.Cluster.Dir != "" && cfg.Dump.Save != "":
-		return "saved to " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) +
-			", which is loaded only if this node restarts alone. A crash loses later changes, " +
-			"or this node's share of the keys in a multi-node cluster. Use --appendonly yes for durability"
+		return "persisted in " + cfg.Cluster.Dir + ", with a log of every change"
+	case cfg.Dump.NoLog:
+		return "in memory only, lost when the last node stops; use --appendonly yes to persist it"
 	case cfg.Dump.Save == "":
 		return "in memory only, lost when the last node stops; use --dir to persist it"
 	}

@@ -112,7 +112,7 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 		return err
 	}
 	cfg.PortExplicit, cfg.Console.Explicit = flags.Changed("port"), flags.Changed("console-port")
-	cfg.Dump.NoLog = !bool(n.appendOnly)
+	cfg.Dump.NoLog = !usesChangeLog(flagValues(flags))
 	for _, name := range portFlags {
 		if !flags.Changed(name) {
 			cfg.DerivedPorts = append(cfg.DerivedPorts, name)
@@ -121,7 +121,7 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 	if err := n.member.apply(cfg, cmd); err != nil {
 		return err
 	}
-	err := configureSnapshots(cfg, n.save, flags.Changed("save"))
+	err := configureSnapshots(cfg, n.save, flags.Changed("save") || !bool(n.appendOnly))
 	// Redis loads its snapshot even without save points.
 	cfg.Dump.Load = cfg.Dump.Load || setInConfigFile(flags.Lookup("save"))
 	return err

@@ -312,7 +312,7 @@ var parameters = slices.Concat([]parameter{
 	{name: "dbfilename", scope: scopeNode, kind: fileName{}, defaultValue: "dump.rdb", fixedReason: reasonProtected,
 		doc: "The name of the snapshot file."},
 	{name: "appendonly", scope: scopeNode, kind: boolean{}, defaultValue: "no",
-		fixedReason: "restart the node with --appendonly yes or no",
+		fixedReason: `restart the node with --appendonly yes, or with --appendonly no and --save ""`,
 		doc:         "Whether the node logs every change to disk."},
 	{name: "appendfilename", scope: scopeNode, kind: fileName{}, defaultValue: "appendonly.aof", immutable: true,
 		doc: "The name of a Redis 6 or older AOF, whose presence stops the node from loading a snapshot that may be " +

@@ -147,7 +147,7 @@ func CheckNoLog(disk vfs.Disk, dir string) error {
 // errLogIgnored returns the startup error for a directory whose journal would be ignored. The node must not
 // start, because any snapshot file next to the log may be older.
 func errLogIgnored(dir string) error {
-	return fmt.Errorf("%s contains keys that --appendonly no would ignore: start with --appendonly yes. "+
+	return fmt.Errorf("%s contains keys that a node without a log would ignore: start with --appendonly yes. "+
 		"To turn the log off, then stop the node with SHUTDOWN SAVE and move %s elsewhere",
 		dir, filepath.Join(dir, dataDir))
 }

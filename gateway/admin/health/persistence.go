@@ -16,7 +16,7 @@ func checkEphemeralNodes(c *Cluster) *Finding {
 		return nil
 	}
 	return warning("ephemeral_nodes", namesAre(nodes)+" not persistent, unlike the other data nodes.",
-		"The keys of a node without --dir, or with --appendonly no, can be lost when the whole cluster stops, even "+
+		"The keys of a node without --dir, or whose log is off, can be lost when the whole cluster stops, even "+
 			"cleanly. While all nodes are up, stop such a node with SIGTERM, which hands off its keys, and start it "+
 			"again with a --dir and --appendonly yes. Do that for one node at a time.")
 }
