@@ -100,10 +100,11 @@ func TestBackupStateWithoutQuorum(t *testing.T) {
 }
 
 func TestUnsetChecksBackupURL(t *testing.T) {
+	dir := t.TempDir() // It must be removed after the node has stopped.
 	node := servertest.Start(t, func(cfg *server.Config) {
 		cfg.Settings = map[string]string{"backup-url": "/dev/null/archive"}
 	})
 	c := servertest.Dial(t, node)
-	c.Expect("CONFIG SET backup-url "+t.TempDir(), "+OK")
+	c.Expect("CONFIG SET backup-url "+dir, "+OK")
 	c.Match("TROUPE UNSET backup-url", "^-ERR backup-url cannot be unset.* /dev/null/archive")
 }
