@@ -44,7 +44,7 @@ func backupCommand() *cobra.Command {
 			defer node.close()
 			switch {
 			case len(args) == 0:
-				return &usageError{c, "backup: expected FILE or a command"}
+				return &usageError{cmd: c, text: "backup: expected FILE or a command"}
 			case len(args) == 1 && slices.Contains(guessedBackupCommands, args[0]):
 				return fmt.Errorf("backup: %q is not a command; `troupe cluster status` shows the state of "+
 					"continuous backup, and `troupe backup --help` lists the commands. To save the cluster to a file "+

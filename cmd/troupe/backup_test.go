@@ -1,14 +1,16 @@
 package main
 
 import (
-	"errors"
+	"encoding/json"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/troupedb/troupe/bench/load/resptest"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/control"
 )
@@ -43,6 +45,26 @@ func TestBackupFile(t *testing.T) {
 	expectText(t, "is not an RDB file", "backup", other, "--port", node.port)
 }
 
+// failBackup runs `troupe backup` against a fake node that fails to take a snapshot, and returns the command's error.
+// up is the state of one of the node's shards.
+func failBackup(t *testing.T, out io.Writer, up bool, problem string) string {
+	status, err := json.Marshal(&control.ClusterStatus{Shards: []control.ShardStatus{{Up: true}, {Up: up}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := resptest.Start(t, 1<<10, func(args []string) string {
+		switch args[0] {
+		case "TROUPE":
+			return fmt.Sprintf("$%d\r\n%s\r\n", len(status), status)
+		case "SYNC":
+			return "\n-ERR " + problem + "\r\n" // A node sends newlines while it takes the snapshot.
+		}
+		return "+OK\r\n"
+	})
+	file := filepath.Join(t.TempDir(), "dump.rdb")
+	return fmt.Sprint(runCommandTo(t.Context(), out, "backup", file, "--host", node.Addr))
+}
+
 func TestSnapshotErrorAdvice(t *testing.T) {
 	const prefix = "cannot take a snapshot: "
 	for _, tc := range []struct {
@@ -53,13 +75,9 @@ func TestSnapshotErrorAdvice(t *testing.T) {
 		{"a shard has moved", "none is moving", true},
 		{"timeout", "because of 1 unavailable shard", false},
 	} {
-		st := &control.ClusterStatus{Shards: []control.ShardStatus{{Up: true}, {Up: tc.up}}}
-		got := snapshotError("127.0.0.1:6379", st, errors.New(prefix+tc.cause)).Error()
+		got := failBackup(t, io.Discard, tc.up, prefix+tc.cause)
 		if !strings.Contains(got, tc.want) || strings.Count(got, prefix) != 1 {
 			t.Errorf("got %q, want %q and a single %q", got, tc.want, prefix)
-		}
-		if got := snapshotProgress(st, time.Second); strings.HasPrefix(got, "Waiting for 1 unavailable") == tc.up {
-			t.Errorf("up = %v: the progress line is %q", tc.up, got)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestCertRefusesMistakes(t *testing.T) {
 	for _, want := range []string{"out of order", "--rotate node-ca --step 1`", "--rotate secret --step 2`"} {
 		expectOutput(t, want, "cert --rotate secret,node-ca --step 3")
 	}
-	if err := writeSecret("troupe-tls/a", nodeauth.FileName, []byte(nodeauth.Generate())); err != nil {
+	if err := os.WriteFile("troupe-tls/a/cluster.secret", []byte(nodeauth.Generate()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	expectOutput(t, "a/cluster.secret differs", "cert")

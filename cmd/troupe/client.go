@@ -42,9 +42,11 @@ type nodeClient struct {
 
 // unavailableError is the error of a node that cannot be reached or is still starting. Unlike a wrong password, for
 // example, that can pass by itself.
-type unavailableError struct{ error }
+type unavailableError struct{ err error }
 
-func (e unavailableError) Unwrap() error { return e.error }
+func (e unavailableError) Error() string { return e.err.Error() }
+
+func (e unavailableError) Unwrap() error { return e.err }
 
 // addFlags adds the connection and authentication flags.
 func (n *nodeClient) addFlags(f *pflag.FlagSet) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -18,7 +19,8 @@ func afterDrain() *control.ClusterStatus {
 	st.ReplicationFactor = 2
 	for i := 1; i <= 3; i++ {
 		st.Nodes = append(st.Nodes,
-			control.NodeStatus{Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("n", i), State: "up"})
+			control.NodeStatus{Number: topology.MemberNumber(i), ID: statustest.NodeID(i), Name: fmt.Sprint("n", i),
+				State: "up"})
 	}
 	st.Nodes[0].Shards, st.Shards[0].InSync = 1, []topology.MemberNumber{2}
 	st.Nodes[1].Shards, st.Shards[1].InSync = 1, []topology.MemberNumber{1}
@@ -75,7 +77,7 @@ func TestDrainOfImportingNode(t *testing.T) {
 // A command that stops waiting must not exit with 0, because an orchestrator reads nothing else.
 func TestInterruptedCommandsFail(t *testing.T) {
 	for _, args := range []string{"drain node-2", "shrink 1", "split 2"} {
-		f := &fakeCluster{st: threeNodeStatus()}
+		f := &fakeCluster{st: statustest.ThreeNodeStatus()}
 		f.st.Nodes, f.st.Shards = f.st.Nodes[:2], f.st.Shards[:3]
 		ctx, interrupt := context.WithCancel(t.Context())
 		interrupt()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/control"
 )
@@ -35,7 +36,7 @@ func TestSplitReportsOutcome(t *testing.T) {
 		"keeps all of its slots: the cutover timed out": {outcome: control.SplitStatus{ID: 7, Aborted: true}},
 		"another shard is being split":                  {fakeCluster: fakeCluster{err: catalog.Splitting}},
 	} {
-		c.st = threeNodeStatus()
+		c.st = statustest.ThreeNodeStatus()
 		c.st.Splits = []control.SplitStatus{{ID: 3, Aborted: true}} // An earlier split must not be taken for this one.
 		out, err := runCommand(t.Context(), "cluster", "split", "0", "node-2", "--port", startTestNode(t, c))
 		if !strings.Contains(fmt.Sprint(out, err), want) || (err == nil) != (c.outcome.NewShard != 0) {
@@ -65,8 +66,8 @@ func largeClusterStatus(down int) *control.ClusterStatus {
 	}
 	for i := range 50 {
 		st.Splits = append(st.Splits, control.SplitStatus{
-			At: testTime, Shard: i, NewShard: 950 + i, FirstSlot: 8, LastSlot: 15, FromName: "node-1", ToName: "node-2",
-			Reason: "data_size",
+			At: statustest.Now, Shard: i, NewShard: 950 + i, FirstSlot: 8, LastSlot: 15,
+			FromName: "node-1", ToName: "node-2", Reason: "data_size",
 		})
 	}
 	return st
@@ -86,7 +87,7 @@ func TestStatusOfLargeCluster(t *testing.T) {
 		{statusView{allNodes: true, listShards: true}, 0, 64_000, []string{"\nnode-50 ", "splitting off slots 8-"}},
 	} {
 		var out strings.Builder
-		if err := c.view.show(&out, largeClusterStatus(c.down), time.UnixMilli(testTime)); err != nil {
+		if err := c.view.show(&out, largeClusterStatus(c.down), time.UnixMilli(statustest.Now)); err != nil {
 			t.Fatal(err)
 		}
 		for _, want := range c.want {

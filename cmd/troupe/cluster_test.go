@@ -18,42 +18,10 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
-
-const testTime = 1_700_000_000_000 // Unix milliseconds
-
-func testID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
-
-// threeNodeStatus returns the status of a three-node cluster with one node down and one shard moving.
-func threeNodeStatus() *control.ClusterStatus {
-	topo := &topology.Topology{
-		Slots: topology.EvenSlots(4), Epoch: 40, ClusterID: testID(9), ClusterName: "shop", Self: 1, Leader: 2,
-		Voters: []topology.MemberNumber{1, 2, 3},
-		Assignments: []topology.Assignment{
-			{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
-			{Primary: 3, Epoch: 4, LostAt: testTime - 180_000, LostKeys: 70},
-		},
-	}
-	for i := 1; i <= 3; i++ {
-		topo.Members = append(topo.Members, topology.Member{
-			Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i), Zone: string(rune('a' + i)),
-			Host: fmt.Sprint("10.0.0.", i), ClientPort: 6378 + i, Status: topology.Status{Since: testTime - 3_600_000},
-		})
-	}
-	topo.Members[1].State, topo.Members[2].State = topology.Leaving, topology.Down
-	st := control.StatusOf(topo)
-	st.Nodes[0].Keys, st.Nodes[0].LastHeartbeat = 1_234_567, testTime-200
-	st.Nodes[1].Keys, st.Nodes[1].LastHeartbeat = 10, testTime-100
-	st.Nodes[2].Keys, st.Nodes[2].LastHeartbeat = 187_497, testTime-300_000
-	st.Shards[0].Keys, st.Shards[1].Keys, st.Shards[2].Keys = 1_234_000, 567, 10
-	st.Moves[0].KeysSent, st.Moves[0].KeysLeft, st.Moves[0].Bytes, st.Moves[0].Phase = 450, 550, 3<<20, "copying"
-	st.Planned = []control.PlannedMove{{Shard: 1, From: 1, To: 2, Reason: "command_load"}}
-	st.Nodes[0].Bytes, st.Nodes[0].Capacity, st.Headroom = 1e9, 4e9, &control.Headroom{Bytes: 6e9, FirstFull: 1}
-	st.Links = []control.PeerLink{{Peer: 2, Up: true}, {Peer: 3}}
-	return st
-}
 
 const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its shards wait " +
 	"without a time limit. Its data has no replica and is not on disk, so restarting or removing it empties its " +
@@ -81,9 +49,9 @@ func TestStatusTable(t *testing.T) {
 	for shards, want := range map[bool]string{false: wantStatus, true: wantStatus + wantShards} {
 		var out strings.Builder
 		view := statusView{listShards: shards}
-		st := threeNodeStatus()
+		st := statustest.ThreeNodeStatus()
 		slices.Reverse(st.Nodes) // nodes are sorted by name, regardless of input order
-		if err := view.show(&out, st, time.UnixMilli(testTime)); err != nil {
+		if err := view.show(&out, st, time.UnixMilli(statustest.Now)); err != nil {
 			t.Fatal(err)
 		}
 		if got := out.String(); got != want {
@@ -94,10 +62,10 @@ func TestStatusTable(t *testing.T) {
 
 // The status shows that a down node's data is on its disk and can be recovered.
 func TestStatusShowsDataOnDisk(t *testing.T) {
-	st := threeNodeStatus()
+	st := statustest.ThreeNodeStatus()
 	st.Nodes[2].OnDisk = true
 	var out strings.Builder
-	if err := (&statusView{}).show(&out, st, time.UnixMilli(testTime)); err != nil {
+	if err := (&statusView{}).show(&out, st, time.UnixMilli(statustest.Now)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"Restart node-3 with its own --dir", "down for 60 min, data on disk\n"} {
@@ -109,17 +77,17 @@ func TestStatusShowsDataOnDisk(t *testing.T) {
 
 // The status shows replicas, recent failovers and under-replicated shards.
 func TestStatusShowsReplicas(t *testing.T) {
-	st := threeNodeStatus()
+	st := statustest.ThreeNodeStatus()
 	st.ReplicationFactor = 2
 	st.Shards[0].InSync, st.Shards[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{2}
 	st.Shards[2].UnderReplicated, st.Shards[2].Syncing = true, []topology.MemberNumber{1}
-	st.Sync = control.SyncProgress{Repairing: 1, ETA: testTime + 12_000}
+	st.Sync = control.SyncProgress{Repairing: 1, ETA: statustest.Now + 12_000}
 	st.Failovers = []control.FailoverStatus{
-		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9},
-		{FromName: "removed", ToName: "node-1", At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
+		{From: 2, To: 1, At: statustest.Now - 48*3_600_000, Shards: 9},
+		{FromName: "removed", ToName: "node-1", At: statustest.Now - 60_000, UnresponsiveMillis: 2600, Shards: 1},
 	}
 	var out strings.Builder
-	if err := (&statusView{listShards: true}).show(&out, st, time.UnixMilli(testTime)); err != nil {
+	if err := (&statusView{listShards: true}).show(&out, st, time.UnixMilli(statustest.Now)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
@@ -138,7 +106,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 
 // The table shows current key counts, replicas and drained nodes.
 func TestNodeTableUsesReports(t *testing.T) {
-	st := threeNodeStatus()
+	st := statustest.ThreeNodeStatus()
 	st.ReplicationFactor, st.Voters = 2, []topology.MemberNumber{1}
 	st.Shards[0].InSync, st.Shards[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{2}
 	st.Nodes[1].Shards = 0
@@ -148,7 +116,7 @@ func TestNodeTableUsesReports(t *testing.T) {
 	}
 	updateKeyCounts(st, reports)
 	var out strings.Builder
-	new(statusView).printNodes(&out, st, reports, time.UnixMilli(testTime))
+	new(statusView).printNodes(&out, st, reports, time.UnixMilli(statustest.Now))
 	for _, want := range []string{"\t2\t42\t25% of 4 GB\tnode-2\tup", "\t0\t0\t-\t-\tdrained\n", "\t187,497\t"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing:\n%s", want, out.String())
@@ -177,10 +145,11 @@ func TestHealthSummary(t *testing.T) {
 			st.ApplyLocalView(true, func(n topology.MemberNumber) bool { return n == 2 })
 		},
 	} {
-		st := threeNodeStatus()
+		st := statustest.ThreeNodeStatus()
 		change(st)
 		var out strings.Builder
-		new(statusView).printHealth(&out, st, []stats.NodeReport{{Number: 1}, {Number: 3}}, time.UnixMilli(testTime))
+		new(statusView).printHealth(&out, st, []stats.NodeReport{{Number: 1}, {Number: 3}},
+			time.UnixMilli(statustest.Now))
 		if got := out.String(); !strings.HasPrefix(got, want) ||
 			allShardsAvailable(st) != strings.Contains(want, "healthy") {
 			t.Errorf("%+v, want %s", got, want)
@@ -193,10 +162,10 @@ func TestStatusGroupsAdjacentShards(t *testing.T) {
 	for i := range st.Shards {
 		st.Shards[i].Keys, st.Shards[i].Epoch = 1, uint64(i)
 	}
-	st.Shards[7].LostAt = testTime - 1000
+	st.Shards[7].LostAt = statustest.Now - 1000
 	var out strings.Builder
 	view := statusView{listShards: true}
-	if err := view.show(&out, st, time.UnixMilli(testTime)); err != nil {
+	if err := view.show(&out, st, time.UnixMilli(statustest.Now)); err != nil {
 		t.Fatal(err)
 	}
 	_, got, _ := strings.Cut(out.String(), "\nSHARD ")
@@ -317,7 +286,8 @@ func startTestNode(t *testing.T, c testCluster, change ...func(*server.Config)) 
 		topo.Epoch, topo.Members = 2, nil
 		for i := 1; i <= 3; i++ {
 			topo.Members = append(topo.Members,
-				topology.Member{Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
+				topology.Member{Number: topology.MemberNumber(i), ID: statustest.NodeID(i),
+					Name: fmt.Sprint("node-", i)})
 		}
 		topo.Members[2].State = topology.Down
 		node.Server.Topology.Advance(&topo)
@@ -327,7 +297,7 @@ func startTestNode(t *testing.T, c testCluster, change ...func(*server.Config)) 
 
 func TestClusterCommands(t *testing.T) {
 	slowtest.Skip(t)
-	f := &fakeCluster{st: threeNodeStatus()}
+	f := &fakeCluster{st: statustest.ThreeNodeStatus()}
 	port := startTestNode(t, f)
 	for _, c := range []struct{ args, want, wantCalls string }{
 		{"rebalance --dry-run", "Shard 1 would move from node-1 to node-2: evening out command load", ""},
@@ -341,7 +311,7 @@ func TestClusterCommands(t *testing.T) {
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
 	} {
 		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.args), "--port", port)...)
-		if c.args == "status" && errors.Is(err, exitUnavailable) {
+		if c.args == "status" && errors.Is(err, exitCode(2)) {
 			err = nil // a node is down
 		}
 		if err != nil || !strings.Contains(out, c.want) {
@@ -353,14 +323,14 @@ func TestClusterCommands(t *testing.T) {
 	}
 	out, err := runCommand(context.Background(), "cluster", "status", "--json", "--port", port)
 	st := &control.ClusterStatus{}
-	if !errors.Is(err, exitUnavailable) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" ||
+	if !errors.Is(err, exitCode(2)) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" ||
 		len(st.Shards) != 4 {
 		t.Errorf("--json: %v\n%s", err, out)
 	}
 }
 
 func TestClusterErrors(t *testing.T) {
-	f := &fakeCluster{st: threeNodeStatus(), err: errors.New("the catalog has no leader now")}
+	f := &fakeCluster{st: statustest.ThreeNodeStatus(), err: errors.New("the catalog has no leader now")}
 	port, isolatedPort := startTestNode(t, f), startTestNode(t, nil)
 	passwordPort := startTestNode(t, nil, func(c *server.Config) { c.RequirePass = "secret" })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -401,7 +371,7 @@ func TestClusterErrors(t *testing.T) {
 // TestRecoverCommand checks that `troupe cluster recover` shows what will be lost, requires confirmation, and waits
 // until all shards are available.
 func TestRecoverCommand(t *testing.T) {
-	f := &fakeCluster{st: threeNodeStatus()}
+	f := &fakeCluster{st: statustest.ThreeNodeStatus()}
 	port := startTestNode(t, f)
 	if out, err := runCommand(context.Background(), "cluster", "recover", "--port", port); err == nil ||
 		!strings.Contains(err.Error(), "nothing to recover") {
@@ -424,7 +394,7 @@ func TestRecoverCommand(t *testing.T) {
 }
 
 func TestResumeCommand(t *testing.T) {
-	f := &fakeCluster{st: threeNodeStatus()}
+	f := &fakeCluster{st: statustest.ThreeNodeStatus()}
 	f.st.Waiting = []control.WaitStatus{
 		{Node: "node-1"}, {Node: "node-2", Shards: 2, For: []string{"node-3"}, Resumable: true},
 	}
@@ -442,7 +412,7 @@ func TestResumeCommand(t *testing.T) {
 }
 
 func TestRecoveryPrompt(t *testing.T) {
-	st := threeNodeStatus()
+	st := statustest.ThreeNodeStatus()
 	st.Self = st.Nodes[0].Number
 	self, gone := []string{st.Nodes[0].Name}, []string{"c"}
 	newest := &control.Survivor{Name: "b", Host: "b.test", ClientPort: 7}
@@ -471,7 +441,7 @@ func TestRecoveryPrompt(t *testing.T) {
 
 func TestClusterWatch(t *testing.T) {
 	slowtest.Skip(t)
-	port := startTestNode(t, &fakeCluster{st: threeNodeStatus()})
+	port := startTestNode(t, &fakeCluster{st: statustest.ThreeNodeStatus()})
 	ctx, stop := context.WithCancel(context.Background())
 	var out syncBuffer
 	done := make(chan error, 1)
@@ -490,7 +460,7 @@ func TestClusterWatch(t *testing.T) {
 }
 
 func TestDrainFailsIfNodeGoesDown(t *testing.T) {
-	f := &fakeCluster{st: threeNodeStatus(), failsWhenDrained: true}
+	f := &fakeCluster{st: statustest.ThreeNodeStatus(), failsWhenDrained: true}
 	out, err := runCommand(context.Background(), "cluster", "drain", "node-2", "--port", startTestNode(t, f))
 	if err == nil || !strings.Contains(err.Error(), "node node-2 went down with 1 shard still on it") {
 		t.Errorf("%v\n%s", err, out)

@@ -8,18 +8,19 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 )
 
 func TestWaitFails(t *testing.T) {
-	unreplicated := startTestNode(t, &fakeCluster{st: threeNodeStatus()})
+	unreplicated := startTestNode(t, &fakeCluster{st: statustest.ThreeNodeStatus()})
 	protected := startTestNode(t, nil, func(c *server.Config) { c.RequirePass = "secret" })
 	for _, c := range []struct {
 		args, port, want string
 		code             exitCode
 	}{
-		{"--wait", unreplicated, "cannot spare a node", exitNeverSafe},
+		{"--wait", unreplicated, "cannot spare a node", 4},
 		{"--wait", protected, "requires a password", 1},
-		{"--wait --wait-timeout 10ms", strconv.Itoa(findPorts(t, 1)[0]), "no node is listening", exitTimedOut},
+		{"--wait --wait-timeout 10ms", strconv.Itoa(findPorts(t, 1)[0]), "no node is listening", 3},
 		{"--wait-timeout 1s", unreplicated, "requires --wait", 1},
 	} {
 		out, err := runCommand(t.Context(), append(strings.Fields("cluster status "+c.args), "--port", c.port)...)

@@ -32,7 +32,7 @@ func TestRedisCLIHabits(t *testing.T) {
 	} {
 		expectOutput(t, want, "%s", strings.ReplaceAll(line, "PORT", port))
 	}
-	t.Setenv(redisCLIAuthEnv, "p@ss")
+	t.Setenv("REDISCLI_AUTH", "p@ss")
 	expectOutput(t, "ADDRESS", "cluster status -p %s", port)
 	expectOutput(t, "ADDRESS", "cluster status -p %s", startTestNode(t, nil))
 }

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,12 +30,23 @@ func consecutivePorts(t *testing.T, count int) int {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if checkPorts("port", ports[0], count) == nil {
+		if portsAreFree(ports[0], count) {
 			return ports[0]
 		}
 	}
 	t.Fatal("no consecutive free ports")
 	return 0
+}
+
+func portsAreFree(first, count int) bool {
+	for port := first; port < first+count; port++ {
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			return false
+		}
+		l.Close()
+	}
+	return true
 }
 
 func TestDev(t *testing.T) {
@@ -150,18 +161,45 @@ func TestNodesExitWithDev(t *testing.T) {
 	}
 }
 
+// runDevUntilNodesExit runs `troupe dev` with two nodes and the password "a b", and sends each node its signal in turn.
+func runDevUntilNodesExit(t *testing.T, signals [2]os.Signal, flags ...string) (string, error) {
+	t.Helper()
+	slowtest.Skip(t)
+	t.Setenv(runAsTroupeEnv, "1")
+	t.Setenv("TROUPE_SHUTDOWN_ON_SIGTERM", "now")
+	port := consecutivePorts(t, len(signals))
+	args := append([]string{"dev", "--nodes", "2", "--port", strconv.Itoa(port), "--requirepass", "a b"}, flags...)
+	var out syncBuffer
+	done := make(chan error, 1)
+	go func() { done <- runCommandTo(t.Context(), &out, args...) }()
+	out.await(t, "Nodes running: 2.")
+	var nodes []*os.Process
+	for i := range signals {
+		node := &nodeClient{host: "127.0.0.1", port: port + i, pass: "a b"}
+		info, err := node.call("INFO", "server") // The login fails if the node has no password.
+		node.close()
+		if err != nil {
+			t.Fatal(err)
+		}
+		pid, _ := strconv.Atoi(regexp.MustCompile(`process_id:(\d+)`).FindStringSubmatch(info)[1])
+		p, _ := os.FindProcess(pid) // FindProcess never fails on Unix.
+		nodes = append(nodes, p)
+	}
+	for i, p := range nodes {
+		if err := p.Signal(signals[i]); err != nil {
+			t.Fatal(err)
+		}
+		out.await(t, "To restart it:")
+	}
+	err := <-done
+	return out.String(), err
+}
+
 // `troupe dev` fails only if its last node does. An earlier node may have been killed to observe a failover.
 func TestDevResultFollowsLastNode(t *testing.T) {
-	killed := errors.New("killed")
-	for _, exits := range [][]error{{nil, nil}, {killed, nil}, {nil, killed}} {
-		d := &devCluster{out: io.Discard, exited: make(chan *child, len(exits))}
-		for _, err := range exits {
-			c := &child{cmd: exec.Command("troupe"), err: err}
-			d.children = append(d.children, c)
-			d.exited <- c
-		}
-		if err := d.supervise(t.Context()); !errors.Is(err, exits[1]) {
-			t.Errorf("the nodes exited with %v, and the result is %v", exits, err)
+	for _, signals := range [][2]os.Signal{{os.Kill, syscall.SIGTERM}, {syscall.SIGTERM, os.Kill}} {
+		if out, err := runDevUntilNodesExit(t, signals); (err != nil) != (signals[1] == os.Kill) {
+			t.Errorf("the nodes got the signals %v, and the result is %v:\n%s", signals, err, out)
 		}
 	}
 }
@@ -201,51 +239,20 @@ func TestDevRejectsInvalidFlags(t *testing.T) {
 	}
 }
 
-// `troupe dev` passes the right flags to each node, and passes the password through the environment.
+// `troupe dev` passes the right flags to each node, and passes the password through the environment. The command that
+// restarts a node shows its arguments.
 func TestDevPassesFlagsToNodes(t *testing.T) {
-	port := consecutivePorts(t, 2)
-	cmd, node := devCommand(), nodeCommand()
-	if err := node.Flags().Parse([]string{"--shards", "8", "--requirepass", "a b"}); err != nil {
-		t.Fatal(err)
+	dir := t.TempDir()
+	out, err := runDevUntilNodesExit(t, [2]os.Signal{syscall.SIGTERM, syscall.SIGTERM}, "--shards", "8", "--dir", dir)
+	if err != nil || strings.Contains(out, "--requirepass") || strings.Contains(out, "not formed a cluster") {
+		t.Errorf("%v\n%s", err, out)
 	}
-	for _, name := range []string{"gossip-port", "actor-port", "peer-port", "join", "bootstrap-expect", "dir", "name"} {
-		if node.Flags().Lookup(name) == nil {
-			node.Flags().String(name, "", "")
+	for _, want := range []string{
+		"--bootstrap-expect=2", "--dir=" + filepath.Join(dir, "node-1"), "--name=node-1", "--shards=8",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %s:\n%s", want, out)
 		}
-	}
-	d, err := newDevCluster(cmd, node.Flags(), 2, devPorts{client: port}, "/d")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var joins []string
-	for i, c := range d.children {
-		args := c.cmd.Args
-		line := strings.Join(args[1:], " ")
-		join := regexp.MustCompile(`--join=(127\.0\.0\.1:\d+,127\.0\.0\.1:\d+) `).FindStringSubmatch(line)
-		gossip := regexp.MustCompile(`--gossip-port=(\d+) --actor-port=\d+ --peer-port=\d+ `).FindStringSubmatch(line)
-		if join == nil || gossip == nil || !strings.Contains(join[1], ":"+gossip[1]) {
-			t.Errorf("%s has the arguments %s", c.name, line)
-			continue
-		}
-		joins = append(joins, join[1])
-		for _, want := range []string{
-			"node --port=" + strconv.Itoa(port+i) + " ",
-			"--bootstrap-expect=2 --dir=/d/" + c.name + " --name=" + c.name,
-			" --shards=8",
-		} {
-			if !strings.Contains(line, want) {
-				t.Errorf("%s lacks %s in %s", c.name, want, line)
-			}
-		}
-	}
-	for _, c := range d.children {
-		if visible := fmt.Sprint(c.cmd.Args, c.restartCommand()); strings.Contains(visible, "a b") ||
-			!slices.Contains(c.cmd.Env, "TROUPE_REQUIREPASS=a b") {
-			t.Errorf("%s must receive the password only through its environment: %s", c.name, visible)
-		}
-	}
-	if len(joins) != 2 || joins[0] != joins[1] || d.pass != "a b" {
-		t.Errorf("joins %v, password %q", joins, d.pass)
 	}
 }
 
@@ -254,8 +261,11 @@ func TestDevHelpOmitsFlagsForSeveralMachines(t *testing.T) {
 	if err != nil || !strings.Contains(help, "--shards") || regexp.MustCompile(`tls|NAT|secret`).MatchString(help) {
 		t.Errorf("%v\n%s", err, help)
 	}
-	for _, name := range devHelpFlags {
-		if f := devCommand().Flags().Lookup(name); f == nil || f.Hidden {
+	for _, name := range []string{
+		"requirepass", "cluster-enabled", "enable-debug-command", "maxmemory", "maxmemory-policy",
+		"replication-factor", "key-patterns", "log-level",
+	} {
+		if !strings.Contains(help, "--"+name+" ") {
 			t.Errorf("the help lacks --%s", name)
 		}
 	}

@@ -167,8 +167,10 @@ func TestHelp(t *testing.T) {
 		t.Errorf("troupe help staus: %v", err)
 	}
 	out, _ := runCommand(t.Context(), "node", "--help")
-	for _, text := range append(sections[:len(sections)-1], "--bootstrap-expect n", "TROUPE_GOSSIP_PORT",
-		"node [FILE] [flags]") {
+	for _, text := range []string{
+		"Clients", "Users", "Client TLS", "Data", "Cluster", "Node-to-node addresses", "Node-to-node TLS",
+		"--bootstrap-expect n", "TROUPE_GOSSIP_PORT", "node [FILE] [flags]",
+	} {
 		if !strings.Contains(out, text) {
 			t.Errorf("%q is not in the help:\n%s", text, out)
 		}

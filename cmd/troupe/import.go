@@ -58,7 +58,8 @@ func importCommand() *cobra.Command {
 			case len(args) == 1 && strings.Contains(args[0], "://"):
 				return imp.fromServer(args[0], func() error { return imp.confirmReplace(c, &confirmer, "") })
 			case !pathExists(args[0]) && suggestCommand(c, args[0]) != "":
-				return &usageError{c, "no such file or command " + terminal.Quote(args[0]) + suggestCommand(c, args[0])}
+				return &usageError{cmd: c,
+					text: "no such file or command " + terminal.Quote(args[0]) + suggestCommand(c, args[0])}
 			}
 			return imp.fromFiles(args, func() error {
 				return imp.confirmReplace(c, &confirmer,

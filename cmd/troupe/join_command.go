@@ -1,13 +1,11 @@
 package main
 
 import (
-	"maps"
 	"net"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
-	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -17,24 +15,21 @@ var inheritedFlags = []string{"appendfsync", "save", "maxmemory", "maxmemory-pol
 
 // joinTemplate holds the configuration of this node from which the flags of a new node are derived. It is immutable.
 type joinTemplate struct {
-	memberFlags
-	settings   map[string]string
-	given      map[string]string // the values of the flags that are set
-	clusterTLS bool
-	loopback   bool // other nodes reach this node through a loopback address
+	values   map[string]string // the values of all flags
+	given    map[string]string // the values of the flags that are set
+	loopback bool              // other nodes reach this node through a loopback address
 }
 
-// joinOptions returns the function for server.ClusterConfig.JoinOptions.
-func (m *memberFlags) joinOptions(
-	cfg *server.Config, flags *pflag.FlagSet, loopback bool,
-) func(suggest.Members) []string {
-	t := &joinTemplate{memberFlags: *m, settings: maps.Clone(cfg.Settings), given: map[string]string{},
-		clusterTLS: usesClusterTLS(cfg), loopback: loopback}
-	for _, name := range append([]string{"bind", "port", "appendonly"}, inheritedFlags...) {
-		if flags.Changed(name) {
-			t.given[name] = flags.Lookup(name).Value.String()
+// joinOptions returns the function for server.ClusterConfig.JoinOptions, given the flags of a node. loopback is true if
+// other nodes reach that node through a loopback address.
+func joinOptions(flags *pflag.FlagSet, loopback bool) func(suggest.Members) []string {
+	t := &joinTemplate{values: map[string]string{}, given: map[string]string{}, loopback: loopback}
+	flags.VisitAll(func(f *pflag.Flag) {
+		t.values[f.Name] = f.Value.String()
+		if f.Changed {
+			t.given[f.Name] = f.Value.String()
 		}
-	}
+	})
 	return t.options
 }
 
@@ -44,7 +39,7 @@ func (m *memberFlags) joinOptions(
 func (t *joinTemplate) options(members suggest.Members) []string {
 	sameAddress := t.loopback && members.SameHost
 	options := t.addressOptions(sameAddress)
-	if members.Persistent || t.Dir != "" {
+	if members.Persistent || t.values["dir"] != "" {
 		options = append(options, "--dir", "DATA_DIR")
 	}
 	if !members.Persistent && t.given["appendonly"] == "no" {
@@ -67,11 +62,11 @@ func (t *joinTemplate) addressOptions(sameAddress bool) (options []string) {
 	first, _, _ := strings.Cut(strings.ReplaceAll(bind, ",", " "), " ")
 	allInterfaces := first == "*" || net.ParseIP(first).IsUnspecified()
 	switch {
-	case sameAddress && t.Host != "":
-		options = []string{"--advertise", t.Host}
+	case sameAddress && t.values["advertise"] != "":
+		options = []string{"--advertise", t.values["advertise"]}
 	case sameAddress && allInterfaces:
 		options = []string{"--advertise", "127.0.0.1"}
-	case !sameAddress && (allInterfaces || t.Host != ""):
+	case !sameAddress && (allInterfaces || t.values["advertise"] != ""):
 		options = []string{"--advertise", "ADDRESS"}
 	}
 	switch {
@@ -80,7 +75,7 @@ func (t *joinTemplate) addressOptions(sameAddress bool) (options []string) {
 	case hasBind:
 		options = append([]string{"--bind", bind}, options...)
 	}
-	tlsPort := t.settings["tls-port"]
+	tlsPort := t.values["tls-port"]
 	hasTLSPort := tlsPort != "" && tlsPort != "0"
 	// On the same address, the node takes a free port, unless --port 0 turns plaintext connections off.
 	if port, ok := t.given["port"]; ok && (!sameAddress || port == "0" && hasTLSPort) {
@@ -97,6 +92,8 @@ func (t *joinTemplate) addressOptions(sameAddress bool) (options []string) {
 
 // credentialOptions returns the flags for TLS and the cluster secret.
 func (t *joinTemplate) credentialOptions(sameAddress bool) (options []string) {
+	tlsDir, secretFile := t.values["tls-dir"], t.values["cluster-secret-file"]
+	clusterTLS := strings.EqualFold(t.values["tls-cluster"], "yes")
 	add := func(flag, path, placeholder string) {
 		if sameAddress && path != "" {
 			placeholder = absPath(path)
@@ -104,30 +101,30 @@ func (t *joinTemplate) credentialOptions(sameAddress bool) (options []string) {
 		options = append(options, flag, placeholder)
 	}
 	switch {
-	case t.tlsDir != "":
-		add("--tls-dir", t.tlsDir, "TLS_DIR")
-	case t.cert != "":
-		add("--tls-cert", t.cert, "NODE_CERT_FILE")
-		add("--tls-key", t.key, "NODE_KEY_FILE")
-		add("--tls-ca", t.ca, "NODE_CA_FILE")
-	case t.insecure && !t.clusterTLS:
+	case tlsDir != "":
+		add("--tls-dir", tlsDir, "TLS_DIR")
+	case t.values["tls-cert"] != "":
+		add("--tls-cert", t.values["tls-cert"], "NODE_CERT_FILE")
+		add("--tls-key", t.values["tls-key"], "NODE_KEY_FILE")
+		add("--tls-ca", t.values["tls-ca"], "NODE_CA_FILE")
+	case t.values["insecure"] == "true" && !clusterTLS:
 		options = append(options, "--insecure")
 	}
-	if t.clusterTLS {
+	if clusterTLS {
 		options = append(options, "--tls-cluster", "yes")
 	}
 	for _, name := range []string{
 		"cert-file", "key-file", "client-cert-file", "client-key-file", "ca-cert-file", "ca-cert-dir",
 	} {
-		if path := t.settings["tls-"+name]; path != "" && t.tlsDir == "" {
+		if path := t.values["tls-"+name]; path != "" && tlsDir == "" {
 			add("--tls-"+name, path, strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
 		}
 	}
-	if t.tlsName != "" {
-		options = append(options, "--tls-name", t.tlsName)
+	if t.values["tls-name"] != "" {
+		options = append(options, "--tls-name", t.values["tls-name"])
 	}
-	if t.secret != "" || t.secretFile != "" || !t.loopback && t.tlsDir == "" {
-		add("--cluster-secret-file", t.secretFile, "SECRET_FILE")
+	if t.values["cluster-secret"] != "" || secretFile != "" || !t.loopback && tlsDir == "" {
+		add("--cluster-secret-file", secretFile, "SECRET_FILE")
 	}
 	return options
 }

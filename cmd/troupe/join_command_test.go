@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -32,14 +30,11 @@ func TestJoinOptionsMatchTheMembers(t *testing.T) {
 			"--bind 0.0.0.0 --advertise ADDRESS --port 7000 --maxmemory 1gb --insecure " +
 				"--cluster-secret-file SECRET_FILE"},
 	} {
-		cfg := server.DefaultConfig()
-		cfg.Settings = map[string]string{}
-		n, cmd := &nodeOptions{cfg: &cfg}, &cobra.Command{}
-		n.addFlags(cmd.Flags())
+		cmd := nodeCommand()
 		if err := cmd.ParseFlags(strings.Fields(tc.flags)); err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(n.member.joinOptions(&cfg, cmd.Flags(), tc.loopback)(tc.members), " "); got != tc.want {
+		if got := strings.Join(joinOptions(cmd.Flags(), tc.loopback)(tc.members), " "); got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.flags, got, tc.want)
 		}
 	}

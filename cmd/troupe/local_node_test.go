@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 )
 
 // TestStatusFindsAnotherLocalNode treats a closed port as the default, and runs a node on the port after it.
 func TestStatusFindsAnotherLocalNode(t *testing.T) {
 	closed := consecutivePorts(t, 2)
-	open := startTestNode(t, &fakeCluster{st: threeNodeStatus()}, func(cfg *server.Config) { cfg.Port = closed + 1 })
+	open := startTestNode(t, &fakeCluster{st: statustest.ThreeNodeStatus()},
+		func(cfg *server.Config) { cfg.Port = closed + 1 })
 	run := func(args ...string) (string, error) {
 		var out syncBuffer
 		root := rootCommand()

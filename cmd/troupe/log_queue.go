@@ -22,7 +22,7 @@ type queuedHandler struct {
 	queue *logQueue
 }
 
-func newQueuedHandler(h slog.Handler) queuedHandler { return queuedHandler{h, &logQueue{root: h}} }
+func newQueuedHandler(h slog.Handler) slog.Handler { return queuedHandler{h, &logQueue{root: h}} }
 
 // WithAttrs implements slog.Handler.
 func (h queuedHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

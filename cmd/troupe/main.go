@@ -15,7 +15,7 @@ import (
 )
 
 func main() {
-	hideSecretArgs()
+	hideSecretArgs(os.Args)
 	// A node that is handing off its data must survive a closed output pipe, as when Ctrl-C also kills tee.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(context.Background(), shutdownSignals()...)
@@ -75,9 +75,13 @@ func rootCommand() *cobra.Command {
 	cmd.Flags().SetNormalizeFunc(node.Flags().GetNormalizeFunc())
 	cmd.Flags().AddFlagSet(node.Flags())
 	cmd.Flags().BoolP("version", "v", false, "print the version")
-	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(),
-		importCommand(), standbyCommand(), diagnoseCommand(),
-		backupCommand(), restoreCommand(), repairCommand(), versionCommand())
+	cmd.AddCommand(
+		node, devCommand(),
+		clusterCommand(), topCommand(), metricsCommand(), diagnoseCommand(),
+		importCommand(), backupCommand(), restoreCommand(), standbyCommand(),
+		repairCommand(),
+		certCommand(), benchCommand(), versionCommand(),
+	)
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return resolveFlags(c) }
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.SetVersionTemplate("{{.Version}}\n")

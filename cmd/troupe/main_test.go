@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -28,7 +29,7 @@ func TestMain(m *testing.M) {
 	}
 	reaper.Start()
 	s3test.Isolate()
-	os.Setenv(envName("save"), noSave) // applies to all nodes in these tests, including child processes
+	os.Setenv(envName("save"), `""`) // applies to all nodes in these tests, including child processes
 	// Use free ports, because a port derived from a random client port could be in use by another test.
 	os.Setenv(envName("cluster-mode-port"), "0")
 	os.Setenv(envName("console-port"), "0")
@@ -91,7 +92,7 @@ func runCommand(ctx context.Context, args ...string) (string, error) {
 	return out.String(), err
 }
 
-func runCommandTo(ctx context.Context, out *syncBuffer, args ...string) error {
+func runCommandTo(ctx context.Context, out io.Writer, args ...string) error {
 	cmd := rootCommand()
 	cmd.SetArgs(args)
 	cmd.SetOut(out)

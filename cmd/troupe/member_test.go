@@ -15,7 +15,7 @@ import (
 // TestStartupProgress checks that a starting node prints nothing at first, then reports what it is waiting for, and
 // repeats the message periodically.
 func TestStartupProgress(t *testing.T) {
-	var out syncBuffer
+	var out strings.Builder
 	now := time.Unix(1000, 0)
 	report := startupReporter(&out, func() time.Time { return now })
 	for _, c := range []struct {
@@ -100,7 +100,7 @@ func TestClusterFlagsFromEnvironment(t *testing.T) {
 	}
 	t.Setenv("TROUPE_ISOLATED", "true")
 	t.Setenv("TROUPE_INSECURE", "true")
-	if err := fromEnvironment(cmd.Flags()); err != nil {
+	if err := resolveFlags(cmd); err != nil {
 		t.Fatal(err)
 	}
 	if got := cmd.Flags().Lookup("join").Value.String(); got != "[a:1,b]" {

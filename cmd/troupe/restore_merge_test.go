@@ -19,7 +19,7 @@ import (
 func startWithKeys(t *testing.T, commands ...string) (port string, c *servertest.Client) {
 	t.Helper()
 	node := servertest.Start(t, func(cfg *server.Config) {
-		cfg.Dump = server.DumpConfig{Dir: t.TempDir(), Name: dumpName}
+		cfg.Dump = server.DumpConfig{Dir: t.TempDir(), Name: "dump.rdb"}
 	})
 	c = servertest.Dial(t, node)
 	for _, line := range commands {
@@ -33,7 +33,7 @@ func saveSnapshot(t *testing.T, c *servertest.Client) string {
 	t.Helper()
 	c.Expect("SAVE", "+OK")
 	dir := strings.Fields(c.Do("CONFIG GET dir"))[1]
-	return filepath.Join(strings.Trim(dir, `"]`), dumpName)
+	return filepath.Join(strings.Trim(dir, `"]`), "dump.rdb")
 }
 
 // writePartialSnapshot writes a snapshot that covers the given slots, and sets each key to "file".
@@ -45,7 +45,7 @@ func writePartialSnapshot(t *testing.T, slots string, keys ...string) string {
 	for _, key := range keys {
 		fmt.Fprintf(w, "\x00%c%s\x04file", len(key), key)
 	}
-	path := filepath.Join(t.TempDir(), dumpName)
+	path := filepath.Join(t.TempDir(), "dump.rdb")
 	if err := w.Close(rdb.Version); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,8 @@ func TestMergeOfSomeSlots(t *testing.T) {
 		"SELECT 3", "RPUSH {b}list x y")
 	source.SendArgs("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)")
 	source.Read()
-	for i := range 2 * maxMergeBatchKeys {
+	const manyKeys = 1000 // A merge needs several batches for them.
+	for i := range manyKeys {
 		source.Do(fmt.Sprintf("SET {b}%d v", i))
 	}
 	file := saveSnapshot(t, source)
@@ -98,7 +99,7 @@ func TestMergeOfSomeSlots(t *testing.T) {
 	c.Expect("FCALL one 0", ":1")
 	c.Expect("SELECT 3", "+OK")
 	c.Expect("LRANGE {b}list 0 -1", `["x" "y"]`)
-	c.Expect("DBSIZE", fmt.Sprint(":", 2*maxMergeBatchKeys+1))
+	c.Expect("DBSIZE", fmt.Sprint(":", manyKeys+1))
 
 	c.Expect("CONFIG SET proto-max-bulk-len 1mb", "+OK")
 	expectText(t, `"{b}large" exceeds proto-max-bulk-len`, "restore", file, "--merge", "--port", port)

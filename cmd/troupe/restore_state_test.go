@@ -1,8 +1,13 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/shard/storage/archive"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
 func TestRestoreUsersAndSettings(t *testing.T) {
@@ -57,14 +62,29 @@ func TestRestoreUsersAndSettings(t *testing.T) {
 
 // A forged archive must not be able to set a password or redirect the backups through --settings.
 func TestRestoreAppliesOnlyArchivableSettings(t *testing.T) {
-	node := newTestNode(t, 1, nil)
-	r := &restoreRun{importRun: &importRun{ctx: t.Context(), node: node.conn, out: &syncBuffer{}}}
-	if err := r.restoreSettings(map[string][]byte{
+	node, dir := newTestNode(t, 1, nil), t.TempDir()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(os.CopyFS(dir, os.DirFS(archiveV1)))
+	forged := archive.New(objectstore.NewDir(dir))
+	m, err := forged.Latest(t.Context())
+	must(err)
+	state, err := forged.State(t.Context(), m)
+	must(err)
+	state.Settings = map[string][]byte{
 		"requirepass": []byte("x"), "BACKUP-URL": []byte(t.TempDir()), "min-slaves-to-write": []byte("9"),
 		"from-a-later-release": nil, "timeout": []byte("500"),
-	}); err != nil {
-		t.Fatal(err)
 	}
+	m.State, err = forged.WriteState(t.Context(), m.Number, state)
+	must(err)
+	must(os.Remove(filepath.Join(dir, archive.ManifestName(m.Number))))
+	must(forged.CreateManifest(t.Context(), m))
+
+	node.restore("Restored 1 setting", dir, "--settings")
 	node.expect("requirepass  backup-url  min-replicas-to-write 0 timeout 500",
 		"CONFIG", "GET", "requirepass", "backup-url", "min-replicas-to-write", "timeout")
 }

@@ -1,12 +1,12 @@
 package main
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -155,14 +155,11 @@ func TestMergeReportsEvictions(t *testing.T) {
 
 // A key that a client writes while a restore prepares its file must not be deleted.
 func TestRestoreChecksAgainBeforeLoading(t *testing.T) {
-	node, file := newTestNode(t, 2, nil), filepath.Join(t.TempDir(), "dump.rdb")
-	expectText(t, "Saved 0 keys", "backup", file, "--port", node.port)
-	r := &restoreRun{importRun: &importRun{ctx: t.Context(), node: node.conn, out: &syncBuffer{}}}
-	if err := r.checkCluster(); err != nil {
-		t.Fatal(err)
-	}
-	node.expect("1", "INCR", "late")
-	if err := r.load(file); !errors.Is(err, errNotEmpty) {
+	node := newTestNode(t, 2, nil)
+	write := sync.OnceFunc(func() { node.expect("1", "INCR", "late") })
+	out := &triggerWriter{texts: []string{"is intact"}, onMatch: write}
+	err := runCommandTo(t.Context(), out, "restore", archiveV1, "--port", node.port)
+	if err == nil || !strings.Contains(err.Error(), "the cluster is not empty") {
 		t.Errorf("got %v", err)
 	}
 	node.expect("2", "INCR", "late")

@@ -40,13 +40,13 @@ func TestKeysSurviveRestart(t *testing.T) {
 		!strings.Contains(output, "Saved 1 key to dump.rdb.") {
 		t.Error(output)
 	}
-	before, err := os.Stat(dumpName)
+	before, err := os.Stat("dump.rdb")
 	if err != nil {
 		t.Fatal(err)
 	}
 	run("--save", "")
 	run() // saving is disabled by TestMain
-	if after, err := os.Stat(dumpName); err != nil || !after.ModTime().Equal(before.ModTime()) {
+	if after, err := os.Stat("dump.rdb"); err != nil || !after.ModTime().Equal(before.ModTime()) {
 		t.Errorf(`a node with --save "" modified the file: %v`, err)
 	}
 }

@@ -106,16 +106,17 @@ func secretSpan(previous, arg string) (start, end int) {
 	return 0, 0
 }
 
-// hideSecretArgs overwrites the secrets on the command line, because ps shows it to every user. The strings in os.Args
-// point into the memory that ps reads, so each is replaced with a copy before the original is overwritten.
+// hideSecretArgs overwrites the secrets in args, which is the command line, because ps shows it to every user. The
+// strings in os.Args point into the memory that ps reads, so each is replaced with a copy before the original is
+// overwritten.
 //
 // A secret is still visible for the few milliseconds before this function runs, and its length stays visible
 // afterwards. Passing the secret in a file or an environment variable avoids both leaks.
-func hideSecretArgs() {
-	for i := 1; i < len(os.Args); i++ {
-		original := os.Args[i]
-		start, end := secretSpan(os.Args[i-1], original)
-		os.Args[i] = strings.Clone(original)
+func hideSecretArgs(args []string) {
+	for i := 1; i < len(args); i++ {
+		original := args[i]
+		start, end := secretSpan(args[i-1], original)
+		args[i] = strings.Clone(original)
 		copy(unsafe.Slice(unsafe.StringData(original), len(original))[start:end], strings.Repeat("*", end-start))
 	}
 }

@@ -67,7 +67,7 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	out.await(t, "2 nodes")
 }
 
-func TestSecretSpan(t *testing.T) {
+func TestHideSecretArgs(t *testing.T) {
 	for _, c := range []struct{ previous, arg, want string }{
 		{"--requirepass", "a=b c", "*****"},
 		{"node", "--masterauth=abc", "--masterauth=***"},
@@ -85,19 +85,23 @@ func TestSecretSpan(t *testing.T) {
 		{"--requirepass-file", "/a/b", "/a/b"},
 		{"--requirepass", "", ""},
 	} {
-		start, end := secretSpan(c.previous, c.arg)
-		if got := c.arg[:start] + strings.Repeat("*", end-start) + c.arg[end:]; got != c.want {
-			t.Errorf("%s %s: got %q, want %q", c.previous, c.arg, got, c.want)
+		visible := strings.Clone(c.arg) // A constant cannot be overwritten.
+		args := []string{c.previous, visible}
+		hideSecretArgs(args)
+		if visible != c.want || args[1] != c.arg {
+			t.Errorf("%s %s: ps shows %q and the program gets %q, want %q", c.previous, c.arg, visible, args[1], c.want)
 		}
 	}
 }
+
+var derivedPortFlags = []string{"cluster-mode-port", "gossip-port", "actor-port", "peer-port", "console-port"}
 
 // clientPortWithFreeDefaults returns a free port whose derived ports are also free.
 func clientPortWithFreeDefaults(t *testing.T) int {
 search:
 	for {
 		port := findPorts(t, 1)[0]
-		for _, flag := range portFlags {
+		for _, flag := range derivedPortFlags {
 			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", gateway.DerivedPort(flag, port)))
 			if err != nil {
 				continue search
@@ -137,7 +141,7 @@ func TestDefaultPortsOfNeighborsDoNotCollide(t *testing.T) {
 	for _, first := range []int{6379, 17000} {
 		for port := first; port < first+100; port++ {
 			used[port] = true
-			for _, flag := range portFlags {
+			for _, flag := range derivedPortFlags {
 				derived := gateway.DerivedPort(flag, port)
 				if used[derived] || derived >= 32768 {
 					t.Errorf("--%s for --port %d is %d", flag, port, derived)

@@ -219,7 +219,7 @@ var notApplicable = regexp.MustCompile("only when it is down|nothing to recover|
 func runSuggestion(t *testing.T, line string) {
 	t.Helper()
 	out, err := runAsUser(t, line)
-	if err != nil && !errors.Is(err, exitUnavailable) && !notApplicable.MatchString(err.Error()) ||
+	if err != nil && !errors.Is(err, exitCode(2)) && !notApplicable.MatchString(err.Error()) ||
 		strings.HasPrefix(line, "redis-cli") && regexp.MustCompile(`ERR|NOAUTH`).MatchString(out) {
 		t.Errorf("%s: %s%v", line, out, err)
 	}

@@ -28,3 +28,13 @@ func TestWrapForTerminal(t *testing.T) {
 		t.Errorf("text written to a file was changed: %q", got)
 	}
 }
+
+func TestBackupProgress(t *testing.T) {
+	for up, want := range map[bool]string{true: "Taking a snapshot", false: "Waiting for 1 unavailable shard"} {
+		tty, written := terminaltest.Open(t, 80)
+		failBackup(t, terminal.NewScreen(tty), up, "timeout")
+		if got := written(); !strings.Contains(got, want) {
+			t.Errorf("the progress line is %q, want %q", got, want)
+		}
+	}
+}

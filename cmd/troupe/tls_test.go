@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/redistest"
@@ -32,20 +34,21 @@ func findPorts(t *testing.T, n int) []int {
 
 // startNodeInBackground runs a node with the given flags until stop is called or the test ends.
 func startNodeInBackground(t *testing.T, format string, args ...any) (out *syncBuffer, stop func()) {
-	ctx, cancel := context.WithCancelCause(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
 	// Use free ports, because a port derived from a random client port could be in use by another test.
 	if !strings.Contains(format, "--isolated") {
 		format = "--gossip-port=0 --actor-port=0 --peer-port=0 " + format
 	}
+	line := strings.Fields("node --save= --shutdown-on-sigterm=now " + fmt.Sprintf(format, args...))
 	out = &syncBuffer{}
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := runCommandTo(ctx, out, strings.Fields("node --save= "+fmt.Sprintf(format, args...))...); err != nil {
+		if err := runCommandTo(ctx, out, line...); err != nil {
 			t.Error(err)
 		}
 	})
 	stop = func() {
-		cancel(errDevExited)
+		cancel()
 		running.Wait()
 	}
 	t.Cleanup(stop)
@@ -59,6 +62,17 @@ func expectOutput(t *testing.T, want, format string, args ...any) {
 	if out, err := runCommand(t.Context(), strings.Fields(line)...); !strings.Contains(fmt.Sprint(out, err), want) {
 		t.Errorf("%s: got %s%v, want %q", line, out, err, want)
 	}
+}
+
+// clientWithFlags returns a client with the given connection flags.
+func clientWithFlags(t *testing.T, format string, args ...any) (node nodeClient) {
+	t.Helper()
+	flags := &pflag.FlagSet{}
+	node.addFlags(flags)
+	if err := flags.Parse(strings.Fields(fmt.Sprintf(format, args...))); err != nil {
+		t.Fatal(err)
+	}
+	return node
 }
 
 // expectReply sends a command on a new connection and checks that the reply or error contains want.
@@ -93,7 +107,13 @@ func TestEncryptedCluster(t *testing.T) {
 	expectOutput(t, "requires TLS", "cluster status --port %d", ports[6])
 	expectOutput(t, "is not trusted", "cluster status --port %d --tls", ports[0])
 
-	config, _ := clientTLS{dir: "troupe-tls/client"}.config()
+	node := clientWithFlags(t, "--port %d --tls-dir troupe-tls/client", ports[0])
+	pair, pairErr := tls.LoadX509KeyPair("troupe-tls/client/cert.pem", "troupe-tls/client/key.pem")
+	ca, caErr := os.ReadFile("troupe-tls/client/ca.pem")
+	config := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool()}
+	if pairErr != nil || !config.RootCAs.AppendCertsFromPEM(ca) {
+		t.Fatal(pairErr, caErr)
+	}
 	c := redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs: []string{fmt.Sprint("127.0.0.1:", ports[6])}, TLSConfig: config, ReadTimeout: testTimeout,
 	})
@@ -104,7 +124,6 @@ func TestEncryptedCluster(t *testing.T) {
 			t.Fatalf("%s: %v", key, err)
 		}
 	}
-	node := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: "troupe-tls/client"}}
 	expectReply(t, node, "WAIT 1 0", "1") // replication also works over TLS
 	expectReply(t, node, "ACL SETUSER app on >p +@read", "OK")
 	expectOutput(t, "log in as another user with --user",
@@ -140,9 +159,9 @@ func TestTLSDirectives(t *testing.T) {
 	out.await(t, "Stop:")
 
 	plain := nodeClient{host: "127.0.0.1", port: ports[0]}
-	clientWith := func(c clientTLS) nodeClient { return nodeClient{host: "127.0.0.1", port: ports[1], tls: c} }
-	oldClient, anonymous := clientWith(clientTLS{dir: "a/client"}), clientWith(clientTLS{ca: "a/client/ca.pem"})
-	untrusted := clientWith(clientTLS{ca: "a/client/ca.pem", cert: "b/client/cert.pem", key: "b/client/key.pem"})
+	clientWith := func(flags string) nodeClient { return clientWithFlags(t, "--port %d %s", ports[1], flags) }
+	oldClient, anonymous := clientWith("--tls-dir a/client"), clientWith("--cacert a/client/ca.pem")
+	untrusted := clientWith("--cacert a/client/ca.pem --cert b/client/cert.pem --key b/client/key.pem")
 	const refused = "the node at" // the client may see either the TLS alert or a closed connection
 	expectReply(t, oldClient, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[1]))
 	expectReply(t, plain, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[0]))
@@ -151,7 +170,7 @@ func TestTLSDirectives(t *testing.T) {
 	expectReply(t, anonymous, "PING", "PONG")
 	expectReply(t, plain, "CONFIG SET tls-protocols TLSv1.2", "OK") // The client then always sees the alert.
 	expectReply(t, untrusted, "PING", "rejected the client certificate b/client/cert.pem")
-	expectReply(t, clientWith(clientTLS{dir: "a/127.0.0.1"}), "PING", "is a node's directory")
+	expectReply(t, clientWith("--tls-dir a/127.0.0.1"), "PING", "is a node's directory")
 	for _, invalidSetting := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1",
 		"tls-ciphers HIGH:!AES128", "tls-ciphers RC4-MD5", "tls-ca-cert-dir nowhere"} {
 		expectReply(t, plain, "CONFIG SET "+invalidSetting, "Unable to update TLS configuration")
@@ -173,7 +192,7 @@ func TestTLSDirectives(t *testing.T) {
 		_ = os.Chtimes("a/127.0.0.1/"+file, time.Time{}, time.Now().Add(time.Hour))
 	}
 	expectReply(t, oldClient, "PING", "is not trusted")
-	expectReply(t, clientWith(clientTLS{dir: "b/client"}), "PING", "PONG")
+	expectReply(t, clientWith("--tls-dir b/client"), "PING", "PONG")
 	fmt.Fprint(existingConn, "QUIT\r\n")
 	if got, err := io.ReadAll(existingConn); string(got) != "+OK\r\n" || err != nil {
 		t.Errorf("connection opened before the reload: %q, %v", got, err)
@@ -200,8 +219,8 @@ func TestTLSWithRedis(t *testing.T) {
 	out, _ := startNodeInBackground(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s",
 		ports[1], files)
 	out.await(t, "Stop:")
-	redisNode := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
-	troupeNode := nodeClient{host: "127.0.0.1", port: ports[1], tls: redisNode.tls}
+	redisNode := clientWithFlags(t, "--port %d --tls-dir %s", ports[0], dir)
+	troupeNode := clientWithFlags(t, "--port %d --tls-dir %s", ports[1], dir)
 	awaitValue := func(node nodeClient, want string) {
 		defer node.close()
 		for end := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
@@ -238,7 +257,7 @@ func TestUnixSocket(t *testing.T) {
 	}
 	expectOutput(t, "in use by another server", "node --isolated --port 0 --unixsocket s")
 	expectOutput(t, "SHARDS", "cluster status --socket s")
-	node := nodeClient{socket: "s"}
+	node := clientWithFlags(t, "--socket s")
 	expectReply(t, node, "CLIENT INFO", "addr=s:0 laddr=s:0")
 	expectReply(t, node, "CLIENT INFO", "flags=U")
 	expectReply(t, node, "DEBUG SLEEP 0", "OK")
@@ -282,8 +301,8 @@ func TestCertificateNamesUser(t *testing.T) {
 	out.await(t, "Stop:")
 	admin := redis.NewClient(&redis.Options{Addr: fmt.Sprint("127.0.0.1:", ports[0]), Password: "secret"})
 	defer admin.Close()
-	named := nodeClient{host: "127.0.0.1", port: ports[1], tls: clientTLS{dir: "a/client"}}
-	anonymous := nodeClient{host: "127.0.0.1", port: ports[1], tls: clientTLS{ca: "a/client/ca.pem"}}
+	named := clientWithFlags(t, "--port %d --tls-dir a/client", ports[1])
+	anonymous := clientWithFlags(t, "--port %d --cacert a/client/ca.pem", ports[1])
 	const refused = "requires a password"
 	for _, step := range []struct {
 		change []any
