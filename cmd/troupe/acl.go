@@ -41,9 +41,6 @@ func addSettings(f *pflag.FlagSet, cfg *server.Config, heading string, pairs ...
 	}
 }
 
-// noEnvAnnotation marks a flag that has no environment variable.
-const noEnvAnnotation = "troupe_no_env"
-
 // addUserFlags adds the ACL and authentication flags.
 func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {
 	f.StringVar(&cfg.Users.File, "aclfile", "", "ACL `file`, also used by ACL LOAD and ACL SAVE\n"+

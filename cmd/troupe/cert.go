@@ -2,10 +2,8 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,7 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/certs"
-	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/config/conf"
@@ -44,16 +41,8 @@ After each step, copy the directories to all nodes and clients:
 
 If a node has missed a step, copy the current directories to all nodes. They catch up without a restart.`
 
-// Names of the files in a directory created by `troupe cert`.
-const (
-	caFile       = "ca.pem"         // the CA for nodes
-	clientCAFile = "clients-ca.pem" // the CA for clients
-	certFile     = "cert.pem"
-	keyFile      = "key.pem"
-
-	authorityDir      = "authority"
-	defaultClientName = "client"
-)
+// authorityDir is the subdirectory that holds the certificate authorities.
+const authorityDir = "authority"
 
 func certCommand() *cobra.Command {
 	var out string
@@ -106,16 +95,6 @@ func checkNames(out string, hosts, clients []string) error {
 		}
 	}
 	return nil
-}
-
-func pathExists(elements ...string) bool {
-	_, err := os.Stat(filepath.Join(elements...))
-	return !errors.Is(err, fs.ErrNotExist)
-}
-
-// isNodeDir reports whether `troupe cert` created dir for a node.
-func isNodeDir(dir string) bool {
-	return pathExists(dir, nodeauth.FileName) || pathExists(dir, clientCAFile)
 }
 
 func makeCerts(w io.Writer, out string, hosts, clients []string, r rotation) error {

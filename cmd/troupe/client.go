@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/suggest"
@@ -201,3 +202,6 @@ func (n *nodeClient) status() (*control.ClusterStatus, error) {
 	}
 	return st, nil
 }
+
+// keyPatternSearchTime is how long the two searches for matching keys can delay the reply to a change.
+const keyPatternSearchTime = 2 * catalog.PatternChangeTimeout * time.Millisecond

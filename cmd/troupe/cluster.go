@@ -244,17 +244,6 @@ func describeTakeover(st *control.ClusterStatus, n *control.NodeStatus) string {
 	return strings.Join(sentences, " ")
 }
 
-// formatKeys formats a number of keys, which may be control.Unknown.
-func formatKeys(keys int64) string {
-	if keys == control.Unknown {
-		return "an unknown number of keys"
-	}
-	if keys == 1 {
-		return "1 key"
-	}
-	return formatCount(keys) + " keys"
-}
-
 func moveCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move SHARD NODE",

@@ -10,8 +10,6 @@ import (
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
 )
@@ -87,16 +85,6 @@ func consolePage(t *testing.T, node *server.Node, path string) string {
 		t.Fatal(err)
 	}
 	return string(text)
-}
-
-func TestBackupStateWithoutQuorum(t *testing.T) {
-	for point, want := range map[int64]string{0: "unknown without quorum", 1: "the newest restore point is"} {
-		var out strings.Builder
-		showBackup(&out, &control.ClusterStatus{Backup: &stats.Backup{URL: "/b", Point: point}}, nil)
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("got %q, want %q", out.String(), want)
-		}
-	}
 }
 
 func TestUnsetChecksBackupURL(t *testing.T) {

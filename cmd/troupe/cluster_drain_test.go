@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -71,19 +70,5 @@ func TestDrainOfImportingNode(t *testing.T) {
 	got, err := drainResult(c, c.Status.Node(3))
 	if err == nil || !strings.Contains(err.Error(), "it runs the import") {
 		t.Errorf("got %q and the error %v", got, err)
-	}
-}
-
-// A command that stops waiting must not exit with 0, because an orchestrator reads nothing else.
-func TestInterruptedCommandsFail(t *testing.T) {
-	for _, args := range []string{"drain node-2", "shrink 1", "split 2"} {
-		f := &fakeCluster{st: statustest.ThreeNodeStatus()}
-		f.st.Nodes, f.st.Shards = f.st.Nodes[:2], f.st.Shards[:3]
-		ctx, interrupt := context.WithCancel(t.Context())
-		interrupt()
-		out, err := runCommand(ctx, append(strings.Fields("cluster "+args), "--port", startTestNode(t, f))...)
-		if err == nil || !strings.Contains(err.Error(), "continues") {
-			t.Errorf("%s: %v\n%s", args, err, out)
-		}
 	}
 }

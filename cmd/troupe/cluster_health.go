@@ -11,11 +11,6 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// exitCode is an error that makes the program exit with that code, without a message.
-type exitCode int
-
-func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
-
 // The exit codes of `status`, other than 0 for success and 1 for an error.
 const (
 	exitUnavailable exitCode = 2 // some keys are unavailable
@@ -65,11 +60,4 @@ func (v *statusView) printHealth(w io.Writer, st *control.ClusterStatus, nodes [
 		}
 		fmt.Fprintf(w, "%s\n%s\n", f.Summary, wrapForTerminal(f.Advice(), v.out))
 	}
-}
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -4,18 +4,13 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
-
-// keyPatternSearchTime is how long the two searches for matching keys can delay the reply to a change.
-const keyPatternSearchTime = 2 * catalog.PatternChangeTimeout * time.Millisecond
 
 func keyPatternCommand(node *nodeClient) *cobra.Command {
 	cmd := &cobra.Command{

@@ -390,35 +390,10 @@ func orDash(s string) string {
 	return s
 }
 
-// formatCount formats a number with thousands separators. An unknown (negative) number becomes a dash.
-func formatCount(n int64) string {
-	if n < 0 {
-		return "-"
-	}
-	return health.FormatCount(n)
-}
-
 // formatAgo says how long ago a time in Unix milliseconds was. A time of 0 becomes a dash.
 func formatAgo(at int64, now time.Time) string {
 	if at == 0 {
 		return "-"
 	}
 	return formatDuration(now.Sub(time.UnixMilli(at))) + " ago"
-}
-
-// formatDuration formats a duration in a single unit. A negative duration, which clock skew can cause, is shown as
-// zero.
-func formatDuration(d time.Duration) string {
-	d = max(d, 0)
-	switch {
-	case d < 10*time.Second:
-		return fmt.Sprintf("%.1f s", d.Seconds())
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%.0f s", d.Seconds())
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%.0f min", d.Minutes())
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%.0f h", d.Hours())
-	}
-	return fmt.Sprintf("%.0f days", d.Hours()/24)
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,163 +22,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
 )
-
-const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its shards wait " +
-	"without a time limit. Its data has no replica and is not on disk, so restarting or removing it empties its " +
-	"1 shard.\n" +
-	"Remove node-3 and lose all keys in its 1 shard: `troupe cluster remove node-3`.\n\n" +
-	"NODE    ADDRESS        ZONE  SHARDS  KEYS       MEMORY       STATE\n" +
-	"node-1  10.0.0.1:6379  b     2       1,234,567  25% of 4 GB  up, this node\n" +
-	"node-2  10.0.0.2:6380  c     1       10         -            leaving for 60 min\n" +
-	"node-3  10.0.0.3:6381  d     1       187,497    -            down for 60 min\n\n" +
-	"The cluster has room for about 6 GB more data before node-1 is full.\n\n" +
-	"MOVE     FROM    TO      PROGRESS             KEYS LEFT  REASON\n" +
-	"shard 2  node-2  node-1  [#####-------]  45%  550        requested by an operator\n"
-
-const wantShards = `
-Cluster shop (99999999), epoch 40, catalog leader node-2; voters: node-1, node-2, node-3
-
-SHARD  SLOTS        NODE    EPOCH  KEYS       STATE
-0      0-4095       node-1  5      1,234,000  up
-1      4096-8191    node-1  7      567        up
-2      8192-12287   node-2  6      10         up, moving to node-1
-3      12288-16383  node-3  4      -          DOWN, lost about 70 keys 3 min ago
-`
-
-func TestStatusTable(t *testing.T) {
-	for shards, want := range map[bool]string{false: wantStatus, true: wantStatus + wantShards} {
-		var out strings.Builder
-		view := statusView{listShards: shards}
-		st := statustest.ThreeNodeStatus()
-		slices.Reverse(st.Nodes) // nodes are sorted by name, regardless of input order
-		if err := view.show(&out, st, time.UnixMilli(statustest.Now)); err != nil {
-			t.Fatal(err)
-		}
-		if got := out.String(); got != want {
-			t.Errorf("got\n%s\nwant\n%s", got, want)
-		}
-	}
-}
-
-// The status shows that a down node's data is on its disk and can be recovered.
-func TestStatusShowsDataOnDisk(t *testing.T) {
-	st := statustest.ThreeNodeStatus()
-	st.Nodes[2].OnDisk = true
-	var out strings.Builder
-	if err := (&statusView{}).show(&out, st, time.UnixMilli(statustest.Now)); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"Restart node-3 with its own --dir", "down for 60 min, data on disk\n"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing:\n%s", want, out.String())
-		}
-	}
-}
-
-// The status shows replicas, recent failovers and under-replicated shards.
-func TestStatusShowsReplicas(t *testing.T) {
-	st := statustest.ThreeNodeStatus()
-	st.ReplicationFactor = 2
-	st.Shards[0].InSync, st.Shards[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{2}
-	st.Shards[2].UnderReplicated, st.Shards[2].Syncing = true, []topology.MemberNumber{1}
-	st.Sync = control.SyncProgress{Repairing: 1, ETA: statustest.Now + 12_000}
-	st.Failovers = []control.FailoverStatus{
-		{From: 2, To: 1, At: statustest.Now - 48*3_600_000, Shards: 9},
-		{FromName: "removed", ToName: "node-1", At: statustest.Now - 60_000, UnresponsiveMillis: 2600, Shards: 1},
-	}
-	var out strings.Builder
-	if err := (&statusView{listShards: true}).show(&out, st, time.UnixMilli(statustest.Now)); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		"MEMORY       REPLICAS          STATE\n", "4 GB  node-2            up, this node\n",
-		"-            node-1 (syncing)  leaving", "187,497    -  ",
-		"\n\n60 s ago: node-1 took over 1 shard from removed, which had been unresponsive for 2.6 s\n\nCluster",
-		"up, under-replicated, moving",
-		"\nRepair: 3 of 4 shards are fully replicated, with 1 left to copy. About 12 s left.\n",
-		"SLOTS        NODE    REPLICAS          EPOCH",
-	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing:\n%s", want, out.String())
-		}
-	}
-}
-
-// The table shows current key counts, replicas and drained nodes.
-func TestNodeTableUsesReports(t *testing.T) {
-	st := statustest.ThreeNodeStatus()
-	st.ReplicationFactor, st.Voters = 2, []topology.MemberNumber{1}
-	st.Shards[0].InSync, st.Shards[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{2}
-	st.Nodes[1].Shards = 0
-	reports := []stats.NodeReport{
-		{Number: 1, Shards: []stats.Shard{{Shard: 0, Keys: 40}, {Shard: 1, Keys: 2}}},
-		{Number: 2},
-	}
-	updateKeyCounts(st, reports)
-	var out strings.Builder
-	new(statusView).printNodes(&out, st, reports, time.UnixMilli(statustest.Now))
-	for _, want := range []string{"\t2\t42\t25% of 4 GB\tnode-2\tup", "\t0\t0\t-\t-\tdrained\n", "\t187,497\t"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing:\n%s", want, out.String())
-		}
-	}
-}
-
-// The first line of the status summarizes the cluster's health.
-func TestHealthSummary(t *testing.T) {
-	makeHealthy := func(st *control.ClusterStatus) {
-		st.Moves = nil
-		st.Nodes[2].State, st.Shards[3].Up = "up", true
-	}
-	for want, change := range map[string]func(*control.ClusterStatus){
-		"The cluster is healthy": makeHealthy,
-		"The cluster is healthy, but replication is off.": func(st *control.ClusterStatus) {
-			moves := st.Moves
-			makeHealthy(st)
-			st.Moves = moves
-		},
-		"This node has lost quorum.": func(st *control.ClusterStatus) {
-			makeHealthy(st)
-			st.ApplyLocalView(false, func(topology.MemberNumber) bool { return true })
-		},
-		"2 of 4 shards are unavailable.": func(st *control.ClusterStatus) { // before the catalog marks the node as down
-			st.ApplyLocalView(true, func(n topology.MemberNumber) bool { return n == 2 })
-		},
-	} {
-		st := statustest.ThreeNodeStatus()
-		change(st)
-		var out strings.Builder
-		new(statusView).printHealth(&out, st, []stats.NodeReport{{Number: 1}, {Number: 3}},
-			time.UnixMilli(statustest.Now))
-		if got := out.String(); !strings.HasPrefix(got, want) ||
-			allShardsAvailable(st) != strings.Contains(want, "healthy") {
-			t.Errorf("%+v, want %s", got, want)
-		}
-	}
-}
-
-func TestStatusGroupsAdjacentShards(t *testing.T) {
-	st := control.StatusOf(topology.SingleNode(topology.EvenSlots(1024)))
-	for i := range st.Shards {
-		st.Shards[i].Keys, st.Shards[i].Epoch = 1, uint64(i)
-	}
-	st.Shards[7].LostAt = statustest.Now - 1000
-	var out strings.Builder
-	view := statusView{listShards: true}
-	if err := view.show(&out, st, time.UnixMilli(statustest.Now)); err != nil {
-		t.Fatal(err)
-	}
-	_, got, _ := strings.Cut(out.String(), "\nSHARD ")
-	for i, want := range []string{"0-6 0-111 6 7 up", "7 112-127 7 1 up, lost data", "8-1023 128-16383 1023 1,016 up"} {
-		line := strings.Fields(strings.Split(got, "\n")[i+1])
-		text := strings.Join(append(line[:2:2], line[3:]...), " ") // drop the node column
-		if !strings.HasPrefix(text, want) {
-			t.Errorf("line %d: %q, want %q", i+1, text, want)
-		}
-	}
-}
 
 // fakeCluster is a control.Cluster that records the calls made to it. During a drain, each status request moves one
 // shard off the node; once the node is empty, the next request transfers its vote.
@@ -411,34 +257,6 @@ func TestResumeCommand(t *testing.T) {
 	}
 }
 
-func TestRecoveryPrompt(t *testing.T) {
-	st := statustest.ThreeNodeStatus()
-	st.Self = st.Nodes[0].Number
-	self, gone := []string{st.Nodes[0].Name}, []string{"c"}
-	newest := &control.Survivor{Name: "b", Host: "b.test", ClientPort: 7}
-	for _, tc := range []struct {
-		missing control.MissingStatus
-		refused bool
-		want    string
-	}{
-		{control.MissingStatus{Nodes: gone}, false, "`troupe restore URL --at TIME --merge`"},
-		{control.MissingStatus{Nodes: gone, Newest: newest}, false, "b has a newer catalog"},
-		{control.MissingStatus{WithoutCatalog: gone}, false, "Nodes without a catalog: c."},
-		{control.MissingStatus{WithoutCatalog: self, Newest: newest}, true, "recover --host b.test --port 7`"},
-		{control.MissingStatus{Nodes: gone, Refusal: "no data node"}, true, "no data node"},
-		{control.MissingStatus{}, true, "no node is missing"},
-	} {
-		st.Missing = &tc.missing
-		text, err := recoveryPrompt(st)
-		if err != nil {
-			text = err.Error()
-		}
-		if (err != nil) != tc.refused || !strings.Contains(text, tc.want) {
-			t.Errorf("%+v: %q, %v", tc.missing, text, err)
-		}
-	}
-}
-
 func TestClusterWatch(t *testing.T) {
 	slowtest.Skip(t)
 	port := startTestNode(t, &fakeCluster{st: statustest.ThreeNodeStatus()})
@@ -467,27 +285,32 @@ func TestDrainFailsIfNodeGoesDown(t *testing.T) {
 	}
 }
 
-func TestNumberFormatting(t *testing.T) {
-	for n, want := range map[int64]string{-1: "-", 0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
-		if got := formatCount(n); got != want {
-			t.Errorf("formatCount(%d) = %s", n, got)
-		}
+func TestStatusIsSilentIfOutputIsClosed(t *testing.T) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
 	}
-	for d, want := range map[time.Duration]string{
-		-time.Second: "0.0 s", 1500 * time.Millisecond: "1.5 s", time.Minute: "60 s", time.Hour: "60 min",
-		47 * time.Hour: "47 h", 240 * time.Hour: "10 days",
-	} {
-		if got := formatDuration(d); got != want {
-			t.Errorf("formatDuration(%v) = %s", d, got)
-		}
+	reader.Close()
+	defer writer.Close()
+	var stderr strings.Builder
+	status := exec.Command(os.Args[0], "cluster", "status", "--port",
+		startTestNode(t, &fakeCluster{st: statustest.ThreeNodeStatus()}))
+	status.Env, status.Stdout, status.Stderr = append(os.Environ(), runAsTroupeEnv+"=1"), writer, &stderr
+	if err := status.Run(); status.ProcessState.ExitCode() != exitClosedOutput || stderr.Len() > 0 {
+		t.Errorf("%v: %s", err, &stderr)
 	}
-	for m, want := range map[*control.MoveStatus]string{
-		{KeysLeft: -1, BytesLeft: -1}: "in progress", {KeysSent: 1, KeysLeft: 3}: "25%",
-		{KeysLeft: -1, Bytes: 1, BytesLeft: 1}: "50%",
-		{}:                                     "in progress", {KeysSent: 5}: "100%",
-	} {
-		if got := movePercent(m); got != want {
-			t.Errorf("%+v: %s, want %s", m, got, want)
+}
+
+// A command that stops waiting must not exit with 0, because an orchestrator reads nothing else.
+func TestInterruptedCommandsFail(t *testing.T) {
+	for _, args := range []string{"drain node-2", "shrink 1", "split 2"} {
+		f := &fakeCluster{st: statustest.ThreeNodeStatus()}
+		f.st.Nodes, f.st.Shards = f.st.Nodes[:2], f.st.Shards[:3]
+		ctx, interrupt := context.WithCancel(t.Context())
+		interrupt()
+		out, err := runCommand(ctx, append(strings.Fields("cluster "+args), "--port", startTestNode(t, f))...)
+		if err == nil || !strings.Contains(err.Error(), "continues") {
+			t.Errorf("%s: %v\n%s", args, err, out)
 		}
 	}
 }

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
@@ -21,9 +19,6 @@ import (
 
 // Every setting has a flag, and every flag is also a configuration file directive, so all values reach the node through
 // the flag set. The command line overrides the environment, which overrides the file.
-
-// fromFileAnnotation marks a flag whose value came from the configuration file. It holds the file name and line number.
-const fromFileAnnotation = "troupe_from_file"
 
 // unsafeToIgnore lists the unsupported directives that prevent startup, each with advice on what to do instead.
 var unsafeToIgnore = map[string]string{
@@ -75,17 +70,6 @@ func addOtherSettings(f *pflag.FlagSet, cfg *server.Config) {
 		f.String(name+"-file", "", "`file` that contains the value of --"+name)
 		setSection(f, "Secrets", name+"-file")
 	}
-}
-
-// optionalConfigFile validates a node's positional arguments. An argument that does not look like a file is treated as
-// a mistyped command.
-func optionalConfigFile(cmd *cobra.Command, args []string) error {
-	if len(args) == 1 {
-		if info, err := os.Stat(args[0]); strings.ContainsAny(args[0], "./") || err == nil && !info.IsDir() {
-			return nil
-		}
-	}
-	return cobra.NoArgs(cmd, args)
 }
 
 // readConfig applies a configuration file to the flags that are still unset. It replaces an unsupported value with the
@@ -179,16 +163,6 @@ func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 		cfg.Settings[config.SecretsInFiles] += " " + name
 	}
 	return nil
-}
-
-// readSecretFile returns the secret in a file. Trailing line breaks are not part of a secret.
-func readSecretFile(path string) (string, error) {
-	text, err := os.ReadFile(path)
-	secret := strings.TrimRight(string(text), "\r\n")
-	if err == nil && secret == "" {
-		err = fmt.Errorf("%s is empty", path)
-	}
-	return secret, err
 }
 
 // ignoredSettings returns a message for each setting that was specified but has no effect. It also deletes the fixed

@@ -232,3 +232,20 @@ func withOrigins(flags *pflag.FlagSet, err error) error {
 	}
 	return err
 }
+
+// noEnvAnnotation marks a flag that has no environment variable.
+const noEnvAnnotation = "troupe_no_env"
+
+// fromFileAnnotation marks a flag whose value came from the configuration file. It holds the file name and line number.
+const fromFileAnnotation = "troupe_from_file"
+
+// optionalConfigFile validates a node's positional arguments. An argument that does not look like a file is treated as
+// a mistyped command.
+func optionalConfigFile(cmd *cobra.Command, args []string) error {
+	if len(args) == 1 {
+		if info, err := os.Stat(args[0]); strings.ContainsAny(args[0], "./") || err == nil && !info.IsDir() {
+			return nil
+		}
+	}
+	return cobra.NoArgs(cmd, args)
+}

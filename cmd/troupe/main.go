@@ -50,16 +50,6 @@ func isClosedOutput(err error) bool {
 	return errors.As(err, &pathErr) && pathErr.Path == os.Stdout.Name() && errors.Is(pathErr, syscall.EPIPE)
 }
 
-// shutdownSignals returns the signals that start a shutdown. SIGHUP is included unless the process ignores it, as under
-// nohup.
-func shutdownSignals() []os.Signal {
-	signals := []os.Signal{syscall.SIGTERM, os.Interrupt}
-	if !signal.Ignored(syscall.SIGHUP) {
-		signals = append(signals, syscall.SIGHUP)
-	}
-	return signals
-}
-
 // rootCommand returns the `troupe` command. Without a subcommand it behaves like `troupe node`.
 func rootCommand() *cobra.Command {
 	node := nodeCommand()

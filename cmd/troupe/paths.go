@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -57,4 +58,26 @@ func replaceFile(path string, write func(*os.File) error) error {
 		return err
 	}
 	return vfs.OS{}.SyncDir(filepath.Dir(path))
+}
+
+func pathExists(elements ...string) bool {
+	_, err := os.Stat(filepath.Join(elements...))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func absPath(path string) string {
+	if abs, err := filepath.Abs(path); err == nil && path != "" {
+		return abs
+	}
+	return path
+}
+
+// readSecretFile returns the secret in a file. Trailing line breaks are not part of a secret.
+func readSecretFile(path string) (string, error) {
+	text, err := os.ReadFile(path)
+	secret := strings.TrimRight(string(text), "\r\n")
+	if err == nil && secret == "" {
+		err = fmt.Errorf("%s is empty", path)
+	}
+	return secret, err
 }

@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -49,42 +47,6 @@ func targetOf(flags *pflag.FlagSet) suggest.Target {
 	}
 	t.TLS = value("tls") == "true" || t.Files != suggest.Files{}
 	return t
-}
-
-// filesIn returns the paths of the TLS files in a client directory created by `troupe cert`.
-func filesIn(dir string) suggest.Files {
-	path := func(name string) string { return filepath.Join(dir, name) }
-	return suggest.Files{Dir: dir, CACert: path(caFile), Cert: path(certFile), Key: path(keyFile)}
-}
-
-// clientFiles returns the files that a local client needs to connect to the node's TLS port. The paths are absolute,
-// because the client may run in a different working directory.
-func clientFiles(cfg *server.Config, tlsDir string) suggest.Files {
-	auth := strings.ToLower(cfg.Settings["tls-auth-clients"])
-	needsCert := auth == "" || auth == "yes"
-	switch tlsDir = absPath(tlsDir); {
-	case tlsDir == "" && needsCert: // As in Redis, one CA usually signs the certificates of both nodes and clients.
-		return suggest.Files{
-			CACert: absPath(cfg.Settings["tls-ca-cert-file"]),
-			Cert:   absPath(cfg.Settings["tls-cert-file"]), Key: absPath(cfg.Settings["tls-key-file"]),
-		}
-	case tlsDir == "":
-		return suggest.Files{CACert: absPath(cfg.Settings["tls-ca-cert-file"])}
-	case !needsCert:
-		return suggest.Files{CACert: filepath.Join(tlsDir, caFile)}
-	}
-	client := filepath.Join(filepath.Dir(tlsDir), defaultClientName)
-	if _, err := os.Stat(client); err != nil {
-		client = "CLIENT_DIR"
-	}
-	return filesIn(client)
-}
-
-func absPath(path string) string {
-	if abs, err := filepath.Abs(path); err == nil && path != "" {
-		return abs
-	}
-	return path
 }
 
 // completingWriter adds the target's connection flags to the suggested commands in the text written to it.

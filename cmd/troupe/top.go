@@ -133,6 +133,3 @@ func (t *top) showCommands(w io.Writer, nodes []stats.NodeReport, now time.Time)
 			time.Duration(c.Nanos/c.Calls).Round(100*time.Nanosecond))
 	}
 }
-
-// formatBytes formats a size with a decimal unit.
-func formatBytes(n float64) string { return health.FormatBytes(n) }
