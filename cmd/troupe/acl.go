@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
@@ -37,7 +38,7 @@ func (s settingFlag) Set(text string) error {
 func addSettings(f *pflag.FlagSet, cfg *server.Config, heading string, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		f.Var(settingFlag{cfg, pairs[i]}, pairs[i], pairs[i+1])
-		setSection(f, heading, pairs[i])
+		cli.SetSection(f, heading, pairs[i])
 	}
 }
 
@@ -47,11 +48,11 @@ func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {
 		"a node that joins a cluster with existing users adopts those instead")
 	f.StringArrayVar(&cfg.Users.Lines, "user", nil, "user name and ACL `rules`, instead of --aclfile\n"+
 		"for example 'app on >password ~app:* +@all'. Repeat for each user. This flag has no environment variable")
-	_ = f.SetAnnotation("user", noEnvAnnotation, nil) // TROUPE_USER is the login name for the client commands
+	_ = f.SetAnnotation("user", cli.NoEnvAnnotation, nil) // TROUPE_USER is the login name for the client commands
 	f.StringVar(&cfg.Users.ResetLabel, "reset-access", "", "end a lock-out, once for each `label`, such as a date\n"+
 		"after joining with the cluster secret, the node gives the default user all permissions and the password in "+
 		"--requirepass, and restores the limits on clients")
-	setSection(f, "Users", "aclfile", "user", "reset-access")
+	cli.SetSection(f, "Users", "aclfile", "user", "reset-access")
 	addSettings(f, cfg, "Users",
 		"acl-pubsub-default",
 		"default channel `permission` of new users: allchannels or resetchannels (default: resetchannels)",
@@ -71,7 +72,7 @@ type userSources struct {
 
 // usersRereader returns the value of users.Config.Reread. It must be called before readSecrets and chooseDir.
 func usersRereader(flags *pflag.FlagSet, cfg *server.Config) func() (string, []string, error) {
-	s := &userSources{dir: absPath("."), configFile: cfg.Settings[config.ConfigFile]}
+	s := &userSources{dir: cli.AbsPath("."), configFile: cfg.Settings[config.ConfigFile]}
 	passwordFile := flags.Lookup("requirepass-file")
 	if isPipe(s.configFile) || isPipe(passwordFile.Value.String()) {
 		return nil
@@ -118,6 +119,6 @@ func (s *userSources) read() (password string, lines []string, err error) {
 	if !filepath.IsAbs(file) {
 		file = filepath.Join(s.dir, file)
 	}
-	password, err = readSecretFile(file)
+	password, err = cli.ReadSecretFile(file)
 	return password, lines, err
 }

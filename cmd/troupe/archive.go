@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/memory"
@@ -32,10 +33,10 @@ func isArchiveURL(arg string) bool {
 func (r *importRun) openArchive(url string) (h *restore.History, _ error) {
 	location := url
 	if !strings.HasPrefix(url, "s3://") {
-		if requireLocalPath(url) != nil {
+		if cli.RequireLocalPath(url) != nil {
 			return nil, fmt.Errorf("%s is not a local path or an s3:// URL", terminal.Quote(url))
 		}
-		location = absPath(url)
+		location = cli.AbsPath(url)
 	}
 	store, err := server.OpenStore(location)
 	if err == nil {
@@ -79,7 +80,7 @@ func (r *importRun) showSteps(step string, work func(progressFunc) error) error 
 		case <-ticker.C:
 		}
 		mu.Lock()
-		line := fmt.Sprintf("%s (%s elapsed).", step, formatDuration(time.Since(began)))
+		line := fmt.Sprintf("%s (%s elapsed).", step, cli.FormatDuration(time.Since(began)))
 		if done > 0 && total > 0 {
 			line = fmt.Sprintf("%s: %.0f%%.%s", step, 100*float64(done)/float64(total), timeLeft(began, done, total))
 		}
@@ -122,7 +123,7 @@ func (r *importRun) rebuild(limit memoryLimit, tempDir string, work func(restore
 	switch {
 	case errors.Is(err, archive.ErrMemoryLimit):
 		return fmt.Errorf("%w; the limit is %s, so raise --memory-limit or use a larger machine",
-			err, formatBytes(float64(limit)))
+			err, cli.FormatBytes(float64(limit)))
 	case errors.Is(err, syscall.ENOSPC) && tempDir == "":
 		return fmt.Errorf("%w; set TMPDIR to a directory with space for twice the size of the data", err)
 	}
@@ -161,11 +162,11 @@ func (r *importRun) printRange(h *restore.History) {
 	}
 	age := time.Since(h.Newest().Time)
 	r.printf("Restorable from %s to %s (%s ago).", restore.FormatTime(h.Oldest().Time),
-		restore.FormatTime(h.Newest().Time), formatDuration(max(age, 0)))
+		restore.FormatTime(h.Newest().Time), cli.FormatDuration(max(age, 0)))
 	if -age > maxClockDifference {
 		r.printf("WARNING: the newest point is %s in the future, so the clock of a node or of this machine has been "+
 			"wrong. --at may select an earlier point than you intend, unless you pass a time that an event suggests.",
-			formatDuration(-age))
+			cli.FormatDuration(-age))
 	}
 	if h.Latest.Loading {
 		r.printf("There is no later point, because an import or a restore was still loading at %s.",
@@ -276,17 +277,17 @@ func (r *importRun) verifyArchive(url string, limit memoryLimit) error {
 		unlisted -= 1 + int64(damage.AlsoMissing)
 	}
 	if unlisted > 0 {
-		r.printf("Older damage is not shown: %s.", plural(int(unlisted), "object"))
+		r.printf("Older damage is not shown: %s.", cli.Plural(int(unlisted), "object"))
 	}
 	if report.Newest != nil {
 		r.printf("The newest point cannot be restored, because %s.", restore.Printable(report.Newest.Error()))
 	} else {
-		r.printf("Rebuilt the newest point, which has %s.", formatKeys(report.Keys))
+		r.printf("Rebuilt the newest point, which has %s.", cli.FormatKeys(report.Keys))
 	}
 	if report.Damaged > 0 {
-		return fmt.Errorf("the archive has %s", plural(int(report.Damaged), "damaged object"))
+		return fmt.Errorf("the archive has %s", cli.Plural(int(report.Damaged), "damaged object"))
 	}
 	r.printf("All restore points are intact. Verified %s in %s.",
-		formatBytes(float64(report.Bytes)), formatDuration(time.Since(r.began)))
+		cli.FormatBytes(float64(report.Bytes)), cli.FormatDuration(time.Since(r.began)))
 	return nil
 }

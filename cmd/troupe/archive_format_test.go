@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
 )
 
@@ -47,7 +48,7 @@ var archiveV1Values = [][2]string{
 
 func TestRestoreArchiveV1(t *testing.T) {
 	expectText(t, "All restore points are intact", "backup", "verify", archiveV1)
-	store, err := server.OpenStore(absPath(archiveV1))
+	store, err := server.OpenStore(cli.AbsPath(archiveV1))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/redisync"
@@ -28,7 +29,7 @@ import (
 const backupStatusInterval = 5 * time.Second
 
 func backupCommand() *cobra.Command {
-	node, b := &nodeClient{}, backupRun{}
+	node, b := &cli.NodeClient{}, backupRun{}
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Save the cluster to an RDB file, or inspect a continuous backup",
@@ -41,16 +42,16 @@ func backupCommand() *cobra.Command {
 		Example: "  troupe backup dump.rdb\n  troupe backup list /mnt/backups",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
+			defer node.Close()
 			switch {
 			case len(args) == 0:
-				return &usageError{cmd: c, text: "backup: expected FILE or a command"}
+				return &cli.UsageError{Cmd: c, Text: "backup: expected FILE or a command"}
 			case len(args) == 1 && slices.Contains(guessedBackupCommands, args[0]):
 				return fmt.Errorf("backup: %q is not a command; `troupe cluster status` shows the state of "+
 					"continuous backup, and `troupe backup --help` lists the commands. To save the cluster to a file "+
 					"with this name, pass ./%[1]s", args[0])
 			case len(args) > 1 || isMistypedCommand(args[0]):
-				return argsError(c, args)
+				return cli.ArgsError(c, args)
 			case isArchiveURL(args[0]):
 				return fmt.Errorf("%s is not a file; pass the name of an RDB file, or give the nodes --backup-url "+
 					"for a continuous backup", terminal.Quote(args[0]))
@@ -61,7 +62,7 @@ func backupCommand() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&b.forValkey, "valkey", false,
 		"write the file for Valkey 9.1, which has its own format for hash fields that expire")
-	node.addFlags(cmd.Flags())
+	node.AddFlags(cmd.Flags())
 	cmd.AddCommand(backupListCommand(), backupVerifyCommand())
 	return cmd
 }
@@ -86,7 +87,7 @@ type backupRun struct {
 
 func (b *backupRun) run(path string) error {
 	var keys int
-	if err := replaceFile(path, func(file *os.File) error {
+	if err := cli.ReplaceFile(path, func(file *os.File) error {
 		snapshot, err := b.requestSnapshot()
 		if err == nil {
 			keys, err = copyRDB(file, snapshot)
@@ -99,7 +100,7 @@ func (b *backupRun) run(path string) error {
 		b.clearProgress()
 		return err
 	}
-	b.printf("Saved %s to %s in %s.", formatKeys(int64(keys)), path, formatDuration(time.Since(b.began)))
+	b.printf("Saved %s to %s in %s.", cli.FormatKeys(int64(keys)), path, cli.FormatDuration(time.Since(b.began)))
 	if len(b.st.Losses) > 0 {
 		loss := b.st.Losses[0]
 		b.printf("WARNING: this backup follows an unacknowledged data loss, and may lack the lost data. At %s, %s.",
@@ -110,23 +111,23 @@ func (b *backupRun) run(path string) error {
 
 // requestSnapshot gets an RDB file as redis-cli --rdb does, by sending SYNC with the rdb-only option.
 func (b *backupRun) requestSnapshot() (_ io.Reader, err error) {
-	if b.st, err = b.node.status(); err != nil {
+	if b.st, err = b.node.Status(); err != nil {
 		return nil, err
 	}
 	replconf := []string{"REPLCONF", "rdb-only", "1"}
 	if b.forValkey {
 		replconf = append(replconf, "version", redisync.ValkeyRelease)
 	}
-	if _, err := b.node.call(replconf...); err != nil {
+	if _, err := b.node.Call(replconf...); err != nil {
 		return nil, err
 	}
-	conn := b.node.conn
+	conn := b.node.Conn
 	context.AfterFunc(b.ctx, func() { _ = conn.Close() })
 	if err := conn.Send([]byte("SYNC")); err != nil {
 		return nil, err
 	}
 	checked := time.Now()
-	file, size, err := conn.Snapshot(replyTimeout, func() {
+	file, size, err := conn.Snapshot(cli.ReplyTimeout, func() {
 		if time.Since(checked) >= backupStatusInterval {
 			b.refreshStatus()
 			checked = time.Now()
@@ -135,7 +136,7 @@ func (b *backupRun) requestSnapshot() (_ io.Reader, err error) {
 	})
 	b.refreshStatus() // Shards may have become unavailable or lost their data during the snapshot.
 	if err != nil {
-		return nil, snapshotError(b.node.addr(), b.st, err)
+		return nil, snapshotError(b.node.Addr(), b.st, err)
 	}
 	return io.TeeReader(file, &downloadProgress{b.progress, time.Now(), 0, size}), nil
 }
@@ -180,9 +181,9 @@ func copyRDB(dst io.Writer, src io.Reader) (keys int, _ error) {
 // refreshStatus updates b.st if it can. It opens a second connection, because SYNC occupies the first.
 func (b *backupRun) refreshStatus() {
 	node := *b.node
-	node.conn = nil
-	defer node.close()
-	if st, err := node.status(); err == nil {
+	node.Conn = nil
+	defer node.Close()
+	if st, err := node.Status(); err == nil {
 		b.st = st
 	}
 }
@@ -201,9 +202,10 @@ func unavailableShards(st *control.ClusterStatus) (n int) {
 func snapshotProgress(st *control.ClusterStatus, elapsed time.Duration) string {
 	if n := unavailableShards(st); n > 0 {
 		return fmt.Sprintf("Waiting for %s (%s elapsed). A backup needs all shards.",
-			plural(n, "unavailable shard"), formatDuration(elapsed))
+			cli.Plural(n, "unavailable shard"), cli.FormatDuration(elapsed))
 	}
-	return fmt.Sprintf("Taking a snapshot of %s (%s elapsed).", formatKeys(totalKeys(st)), formatDuration(elapsed))
+	return fmt.Sprintf("Taking a snapshot of %s (%s elapsed).", cli.FormatKeys(totalKeys(st)),
+		cli.FormatDuration(elapsed))
 }
 
 // snapshotError adds advice to the error with which the node at addr failed to take a snapshot. st is the most
@@ -217,7 +219,7 @@ func snapshotError(addr string, st *control.ClusterStatus, err error) error {
 		return fmt.Errorf("%w; delete the key, or leave out --valkey", err)
 	}
 	if n := unavailableShards(st); n > 0 {
-		err = fmt.Errorf("the backup failed because of %s (%w)", plural(n, "unavailable shard"), err)
+		err = fmt.Errorf("the backup failed because of %s (%w)", cli.Plural(n, "unavailable shard"), err)
 	}
 	return fmt.Errorf("%w; retry when `troupe cluster status` shows that all shards are available and none is moving",
 		err)

@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/delay"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 const benchHelp = `Benchmarks the server at --host and --port, or the cluster at --addrs. The target
@@ -50,7 +51,7 @@ func benchCommand() *cobra.Command {
 		Use:         "bench",
 		Short:       "Benchmark a server or cluster, optionally against Redis",
 		Long:        benchHelp,
-		Annotations: map[string]string{optionalCommandAnnotation: ""},
+		Annotations: map[string]string{cli.OptionalCommandAnnotation: ""},
 		Example: "  troupe bench --port 6379 --peer\n" +
 			"  troupe bench --command 'LRANGE mylist 0 9' --command DBSIZE --peer\n" +
 			"  troupe bench --target-cluster 1 --peer redis,redis=valkey-server\n" +
@@ -79,7 +80,7 @@ func benchCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	addConnectionFlags(f, &host, &port, &cfg.Username, &cfg.Password)
+	cli.AddConnectionFlags(f, &host, &port, &cfg.Username, &cfg.Password)
 	f.StringSliceVar(&addrs, "addrs", nil,
 		"comma-separated host:port `addresses`, instead of --host and --port\nclients are spread evenly across them")
 	serverFlags(f, &cfg)
@@ -100,7 +101,7 @@ func rerunWithDelay(ctx context.Context, program string, rtt time.Duration) erro
 	child.Cancel = func() error { return child.Process.Signal(os.Interrupt) }
 	err := delay.Run(child, rtt)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
-		return exitCode(exit.ExitCode())
+		return cli.ExitCode(exit.ExitCode())
 	}
 	if err != nil {
 		return fmt.Errorf("--rtt %v: %w", rtt, err)
@@ -198,7 +199,7 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 		"process `id` of the server; by default it is taken from INFO")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
-	setSection(f, "Target", "addrs", "target-cluster", "persist", "placement", "gateways", "rtt", "encrypt",
+	cli.SetSection(f, "Target", "addrs", "target-cluster", "persist", "placement", "gateways", "rtt", "encrypt",
 		"target-pid", "flush", "keep")
 }
 
@@ -209,7 +210,7 @@ func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.Lookup("peer").NoOptDefVal = load.PeerRedis
 	f.IntVar(&cfg.PeerReplicas, "peer-replicas", cfg.PeerReplicas,
 		"`number` of replicas of each primary in a replicated or cluster peer")
-	setSection(f, "Comparison", "peer", "peer-replicas")
+	cli.SetSection(f, "Comparison", "peer", "peer-replicas")
 }
 
 func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
@@ -237,8 +238,8 @@ func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.BoolVar(&cfg.HashTags, "hash-tags", cfg.HashTags,
 		"give all keys of a request the same hash tag, as Redis Cluster requires")
 	f.IntVar(&cfg.Threads, "threads", cfg.Threads, "number of event loops that send the load")
-	setSection(f, "Load", "workloads", "command", "app", "pipelines", "clients", "keys", "collections", "value-size",
-		"skew", "seed", "slot-aware", "hash-tags", "threads")
+	cli.SetSection(f, "Load", "workloads", "command", "app", "pipelines", "clients", "keys", "collections",
+		"value-size", "skew", "seed", "slot-aware", "hash-tags", "threads")
 }
 
 func roundFlags(f *pflag.FlagSet, cfg *load.Config) {
@@ -246,7 +247,7 @@ func roundFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.IntVar(&cfg.Requests, "requests", cfg.Requests, "requests per round; 0 runs each round for --duration")
 	f.IntVar(&cfg.Rounds, "rounds", cfg.Rounds, "measured rounds per workload and pipeline depth")
 	f.IntVar(&cfg.Warmup, "warmup", cfg.Warmup, "unmeasured warm-up rounds")
-	setSection(f, "Rounds", "duration", "requests", "rounds", "warmup")
+	cli.SetSection(f, "Rounds", "duration", "requests", "rounds", "warmup")
 }
 
 func watchFlags(f *pflag.FlagSet, cfg *load.Config) {
@@ -254,11 +255,11 @@ func watchFlags(f *pflag.FlagSet, cfg *load.Config) {
 		"send a steady load for --duration (%v) and print latency and errors every second; uses GET and SET unless "+
 			"--workloads is set", watchDuration))
 	f.IntVar(&cfg.Rate, "rate", cfg.Rate, "target requests per second for --watch-latency; 0 is unthrottled")
-	setSection(f, "Steady load", "watch-latency", "rate")
+	cli.SetSection(f, "Steady load", "watch-latency", "rate")
 
 	f.StringVar(&cfg.Chart, "chart", cfg.Chart, "write a chart to this .svg or .html `file`")
 	f.StringVar(&cfg.Out, "out", cfg.Out, "write the results to this JSON `file`")
-	setSection(f, "Reports", "chart", "out")
+	cli.SetSection(f, "Reports", "chart", "out")
 }
 
 func memoryFlags(f *pflag.FlagSet, cfg *load.Config) {
@@ -267,6 +268,6 @@ func memoryFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.IntVar(&cfg.IdleClients, "idle-clients", cfg.IdleClients, "number of connections that idle opens")
 	f.DurationVar(&cfg.IdleDuration, "idle-duration", cfg.IdleDuration, "how long idle measures CPU usage")
 	f.DurationVar(&cfg.Settle, "settle", cfg.Settle, "how long to let memory usage settle before reading it")
-	setSection(f, "Memory workloads (fill and idle)", "fill-keys", "fill-value-size", "idle-clients", "idle-duration",
-		"settle")
+	cli.SetSection(f, "Memory workloads (fill and idle)", "fill-keys", "fill-value-size", "idle-clients",
+		"idle-duration", "settle")
 }

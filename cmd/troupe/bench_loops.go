@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/load/loops"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 const benchLoopsHelp = `Measures how much faster a node becomes with more event loops (--io-threads).
@@ -45,17 +46,17 @@ func benchLoopsCommand() *cobra.Command {
 	f.Lookup("loops").DefValue = "half of the CPUs, and at least 2"
 	f.IntVar(&cfg.Shards, "shards", 0, "`number` of shards of the node with several loops, instead of its default")
 	f.StringVar(&cfg.Binary, "binary", "", "`path` of a Troupe binary to measure instead of this executable")
-	setSection(f, "Nodes", "loops", "shards", "binary")
+	cli.SetSection(f, "Nodes", "loops", "shards", "binary")
 
 	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads, "`names` of the workloads to run")
 	// The help can wrap the long default only at spaces.
 	f.Lookup("workloads").DefValue = strings.Join(cfg.Workloads, ", ")
 	f.IntVar(&cfg.Pipeline, "pipeline", cfg.Pipeline, "requests sent before replies are read")
 	f.IntVar(&cfg.Keys, "keys", cfg.Keys, "number of distinct keys on each node")
-	setSection(f, "Load", "workloads", "pipeline", "keys")
+	cli.SetSection(f, "Load", "workloads", "pipeline", "keys")
 
 	f.DurationVar(&cfg.Duration, "duration", cfg.Duration, "length of a round")
 	f.IntVar(&cfg.Rounds, "rounds", cfg.Rounds, "measured rounds per workload, after one warm-up round")
-	setSection(f, "Rounds", "duration", "rounds")
+	cli.SetSection(f, "Rounds", "duration", "rounds")
 	return cmd
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/config/conf"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
@@ -54,7 +55,7 @@ func certCommand() *cobra.Command {
 		Long:  certHelp,
 		Args:  cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, hosts []string) error {
-			if err := requireLocalPath(out); err != nil {
+			if err := cli.RequireLocalPath(out); err != nil {
 				return fmt.Errorf("--out: %w", err)
 			}
 			return makeCerts(c.OutOrStdout(), out, hosts, clients, r)
@@ -62,7 +63,7 @@ func certCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&out, "out", "troupe-tls", "output `directory`")
 	cmd.Flags().StringSliceVar(&clients, "client", nil, "comma-separated `names` of clients to create certificates "+
-		"for; by default the first run creates one named "+defaultClientName)
+		"for; by default the first run creates one named "+cli.DefaultClientName)
 	cmd.Flags().StringSliceVar(&r.names, "rotate", nil,
 		"comma-separated `credentials` to replace: node-ca, client-ca or secret")
 	cmd.Flags().IntVar(&r.step, "step", 0, "`step` of --rotate: 1, 2 or 3")
@@ -84,12 +85,12 @@ func checkNames(out string, hosts, clients []string) error {
 	}
 	for _, list := range hosts {
 		name, _, _ := strings.Cut(list, ",")
-		if dir := filepath.Join(out, name); pathExists(dir, certFile) && !isNodeDir(dir) {
+		if dir := filepath.Join(out, name); cli.PathExists(dir, cli.CertFile) && !cli.IsNodeDir(dir) {
 			return fmt.Errorf("%s: a client's directory already has this name; choose another", name)
 		}
 	}
 	for _, name := range clients {
-		if isNodeDir(filepath.Join(out, name)) ||
+		if cli.IsNodeDir(filepath.Join(out, name)) ||
 			slices.ContainsFunc(hosts, func(h string) bool { return strings.HasPrefix(h+",", name+",") }) {
 			return fmt.Errorf("--client %s: a node's directory already has this name; choose another", name)
 		}
@@ -99,9 +100,9 @@ func checkNames(out string, hosts, clients []string) error {
 
 func makeCerts(w io.Writer, out string, hosts, clients []string, r rotation) error {
 	a := authority(filepath.Join(out, authorityDir))
-	firstRun := !pathExists(string(a))
+	firstRun := !cli.PathExists(string(a))
 	if firstRun && len(clients) == 0 {
-		if clients = []string{defaultClientName}; len(hosts) == 0 {
+		if clients = []string{cli.DefaultClientName}; len(hosts) == 0 {
 			hosts = []string{"127.0.0.1"}
 		}
 	}
@@ -148,12 +149,12 @@ func findHolders(out string, hosts, clients []string) (holders []holder, err err
 		holders = append(holders, holder{filepath.Join(out, name), []string{name}, false})
 	}
 	entries, err := os.ReadDir(out)
-	if err != nil && pathExists(out) {
+	if err != nil && cli.PathExists(out) {
 		return nil, err
 	}
 	for _, e := range entries {
 		dir := filepath.Join(out, e.Name())
-		if _, err := os.Stat(filepath.Join(dir, caFile)); err != nil || e.Name() == authorityDir ||
+		if _, err := os.Stat(filepath.Join(dir, cli.CAFile)); err != nil || e.Name() == authorityDir ||
 			slices.ContainsFunc(holders, func(h holder) bool { return h.dir == dir }) {
 			continue
 		}
@@ -168,11 +169,11 @@ func findHolders(out string, hosts, clients []string) (holders []holder, err err
 
 // readHolder returns the owner of an existing directory. A node keeps the names that are in its certificate.
 func readHolder(dir string) (holder, error) {
-	h := holder{dir, []string{filepath.Base(dir)}, isNodeDir(dir)}
+	h := holder{dir, []string{filepath.Base(dir)}, cli.IsNodeDir(dir)}
 	if !h.node {
 		return h, nil
 	}
-	text, _ := os.ReadFile(filepath.Join(dir, certFile))
+	text, _ := os.ReadFile(filepath.Join(dir, cli.CertFile))
 	found := certs.Parse(text)
 	if len(found) == 0 || found[0].Subject.CommonName != h.names[0] {
 		return h, fmt.Errorf("%s has no certificate for %s; pass that node's names as a HOST, or move the directory "+
@@ -190,12 +191,12 @@ func readHolder(dir string) (holder, error) {
 func issueAll(w io.Writer, a authority, holders []holder) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	defer table.Flush()
-	files := []string{a.path(caFile), a.path(clientCAFile)}
+	files := []string{a.path(cli.CAFile), a.path(cli.ClientCAFile)}
 	for _, h := range holders {
 		if err := a.issue(h); err != nil {
 			return err
 		}
-		files = append(files, filepath.Join(h.dir, certFile))
+		files = append(files, filepath.Join(h.dir, cli.CertFile))
 	}
 	for _, name := range files {
 		text, err := os.ReadFile(name)
@@ -247,10 +248,10 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	for _, name := range clients {
 		fmt.Fprintf(w, "Clients connect with the files in %s:\n", quotedPath(name))
 		target := suggest.Target{
-			Host: node, Port: server.DefaultConfig().Port, TLS: true, Files: filesIn(filepath.Join(out, name)),
+			Host: node, Port: server.DefaultConfig().Port, TLS: true, Files: cli.FilesIn(filepath.Join(out, name)),
 		}
 		show("%s", target.RedisCLI())
-		show("%s", withProgramName(target.Troupe("cluster status")))
+		show("%s", cli.WithProgramName(target.Troupe("cluster status")))
 	}
 	if firstRun {
 		fmt.Fprintf(w, "Keep %s secret and do not copy it to the nodes. You need it to add nodes and to renew "+

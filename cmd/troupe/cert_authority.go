@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 // credential is a CA or the cluster secret.
@@ -26,8 +27,8 @@ type credential struct {
 }
 
 var (
-	nodeCA         = credential{"node-ca", caFile, "ca-key.pem"}
-	clientCA       = credential{"client-ca", clientCAFile, "clients-ca-key.pem"}
+	nodeCA         = credential{"node-ca", cli.CAFile, "ca-key.pem"}
+	clientCA       = credential{"client-ca", cli.ClientCAFile, "clients-ca-key.pem"}
 	clusterSecret  = credential{"secret", nodeauth.FileName, ""}
 	allCredentials = []credential{nodeCA, clientCA, clusterSecret}
 )
@@ -46,7 +47,7 @@ func (a authority) path(name string) string { return filepath.Join(string(a), na
 
 // create generates all credentials, unless the output directory has certificates from an earlier authority.
 func (a authority) create() error {
-	if existing, _ := filepath.Glob(filepath.Join(filepath.Dir(string(a)), "*", caFile)); len(existing) > 0 {
+	if existing, _ := filepath.Glob(filepath.Join(filepath.Dir(string(a)), "*", cli.CAFile)); len(existing) > 0 {
 		return fmt.Errorf("%s is missing; restore it, or use a different --out for a new cluster", a)
 	}
 	for _, c := range allCredentials {
@@ -138,15 +139,15 @@ func (a authority) issue(h holder) error {
 			return err
 		}
 	}
-	return errors.Join(writeSecret(h.dir, keyFile, pair.Key), writeSecret(h.dir, certFile, pair.Cert))
+	return errors.Join(writeSecret(h.dir, cli.KeyFile, pair.Key), writeSecret(h.dir, cli.CertFile, pair.Cert))
 }
 
 // lastStep returns the last completed step of a credential's rotation, or 0 if none is in progress.
 func (a authority) lastStep(c credential) int {
 	switch {
-	case pathExists(a.path(nextPrefix + c.file)):
+	case cli.PathExists(a.path(nextPrefix + c.file)):
 		return 1
-	case pathExists(a.path(previousPrefix + c.file)):
+	case cli.PathExists(a.path(previousPrefix + c.file)):
 		return 2
 	}
 	return 0
@@ -164,7 +165,7 @@ func (a authority) namesAtStep(step int) (names []string) {
 
 // promote makes the next credential the current one. It can be repeated if it was interrupted.
 func (a authority) promote(c credential) error {
-	if !pathExists(a.path(previousPrefix + c.file)) {
+	if !cli.PathExists(a.path(previousPrefix + c.file)) {
 		text, err := os.ReadFile(a.path(c.file))
 		if err == nil {
 			err = writeSecret(string(a), previousPrefix+c.file, text)
@@ -173,7 +174,7 @@ func (a authority) promote(c credential) error {
 			return err
 		}
 	}
-	if key := a.path(nextPrefix + c.keyFile); c.keyFile != "" && pathExists(key) {
+	if key := a.path(nextPrefix + c.keyFile); c.keyFile != "" && cli.PathExists(key) {
 		if err := os.Rename(key, a.path(c.keyFile)); err != nil {
 			return err
 		}
@@ -209,7 +210,7 @@ func (r rotation) check(a authority) error {
 		return nil
 	case len(r.names) == 0 || r.step < 1 || r.step > 3:
 		return errors.New("a rotation needs both --rotate and --step, which is 1, 2 or 3")
-	case !pathExists(string(a)):
+	case !cli.PathExists(string(a)):
 		return fmt.Errorf("%s is missing; set --out to the directory of the first run", a)
 	}
 	for _, name := range r.names {

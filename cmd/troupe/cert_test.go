@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 func readCertificate(t *testing.T, dir string) *x509.Certificate {
@@ -33,7 +34,7 @@ func TestCertRenewsEverything(t *testing.T) {
 	}
 	ca, _ := os.ReadFile("troupe-tls/a/ca.pem")
 	expectOutput(t, "expires "+certs.Parse(ca)[0].NotAfter.Format(time.DateOnly), "cert")
-	if pathExists("troupe-tls/127.0.0.1") {
+	if cli.PathExists("troupe-tls/127.0.0.1") {
 		t.Error("a renewal added a node")
 	}
 }

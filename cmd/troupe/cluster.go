@@ -14,13 +14,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
 // clusterCommand returns `troupe cluster`. Its subcommands can connect to any node.
 func clusterCommand() *cobra.Command {
-	node := &nodeClient{}
+	node := &cli.NodeClient{}
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Inspect and manage a cluster",
@@ -30,7 +31,7 @@ func clusterCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	node.addFlags(cmd.PersistentFlags())
+	node.AddFlags(cmd.PersistentFlags())
 	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node),
 		removeCommand(node), moveCommand(node), splitCommand(node), recoverCommand(node), resumeCommand(node),
 		stopCommand(node), unsetCommand(node), keyPatternCommand(node), acknowledgeLossCommand(node),
@@ -38,7 +39,7 @@ func clusterCommand() *cobra.Command {
 	return cmd
 }
 
-func statusCommand(node *nodeClient) *cobra.Command {
+func statusCommand(node *cli.NodeClient) *cobra.Command {
 	var asJSON, watch, wait, shards, allNodes bool
 	var waitTimeout time.Duration
 	cmd := &cobra.Command{
@@ -51,9 +52,9 @@ func statusCommand(node *nodeClient) *cobra.Command {
 			"without losing quorum, keys or writes. It then exits with 0. It exits with 3 after --wait-timeout, and " +
 			"at once with 4 if the cluster has too few nodes or replicas ever to spare a node.",
 		Args:    cobra.NoArgs,
-		PreRunE: node.fallBackToLocalNode,
+		PreRunE: node.FallBackToLocalNode,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
+			defer node.Close()
 			out := c.OutOrStdout()
 			if wait {
 				return waitUntilSafeToStop(c.Context(), node, waitTimeout, out)
@@ -61,7 +62,7 @@ func statusCommand(node *nodeClient) *cobra.Command {
 				return errors.New("--wait-timeout requires --wait")
 			}
 			view := statusView{
-				node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), listShards: shards,
+				node: node, out: out, style: terminal.StyleOf(out), target: cli.TargetOf(c.Flags()), listShards: shards,
 				allNodes: allNodes,
 			}
 			show := view.show
@@ -71,7 +72,7 @@ func statusCommand(node *nodeClient) *cobra.Command {
 			if watch {
 				return watchStatus(c.Context(), node, out, show)
 			}
-			st, err := node.status()
+			st, err := node.Status()
 			if err != nil {
 				return err
 			}
@@ -104,7 +105,7 @@ func showJSON(w io.Writer, st *control.ClusterStatus, _ time.Time) error {
 	return e.Encode(st)
 }
 
-func rebalanceCommand(node *nodeClient) *cobra.Command {
+func rebalanceCommand(node *cli.NodeClient) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "rebalance",
@@ -114,11 +115,11 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 			"The cluster also rebalances automatically when it has been uneven for a while.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
+			defer node.Close()
 			if dryRun {
 				return previewRebalance(node, c.OutOrStdout())
 			}
-			moves, err := node.call("TROUPE", "REBALANCE")
+			moves, err := node.Call("TROUPE", "REBALANCE")
 			if err != nil {
 				return err
 			}
@@ -144,14 +145,14 @@ func noMovesMessage(dense bool) string {
 }
 
 // isDense reports whether the cluster is known to be dense.
-func isDense(node *nodeClient) bool {
-	st, err := node.status()
+func isDense(node *cli.NodeClient) bool {
+	st, err := node.Status()
 	return err == nil && st.Placement.Hub != 0
 }
 
 // previewRebalance prints the moves that a rebalance would make.
-func previewRebalance(node *nodeClient, out io.Writer) error {
-	st, err := node.status()
+func previewRebalance(node *cli.NodeClient, out io.Writer) error {
+	st, err := node.Status()
 	if err != nil {
 		return err
 	}
@@ -179,8 +180,8 @@ func previewRebalance(node *nodeClient, out io.Writer) error {
 	return nil
 }
 
-func removeCommand(node *nodeClient) *cobra.Command {
-	var confirmer confirmation
+func removeCommand(node *cli.NodeClient) *cobra.Command {
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node that is down, losing any unreplicated data",
@@ -189,16 +190,16 @@ func removeCommand(node *nodeClient) *cobra.Command {
 			"lost, the command says so and asks for confirmation.\nTo remove a node that is up, drain it instead.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
+			defer node.Close()
 			return removeNode(c, node, args[0], &confirmer)
 		},
 	}
-	confirmer.addFlag(cmd)
+	confirmer.AddFlag(cmd)
 	return cmd
 }
 
-func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *confirmation) error {
-	st, err := node.status()
+func removeNode(c *cobra.Command, node *cli.NodeClient, nodeArg string, confirmer *cli.Confirmation) error {
+	st, err := node.Status()
 	if err != nil {
 		return err
 	}
@@ -211,14 +212,14 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 	result := "It was not the primary of any shard."
 	if n != nil && n.State == topology.Down.String() {
 		if loss := st.RemovalLoss(n); loss != "" {
-			if err := confirmer.confirm(c, strings.TrimSpace(loss+"\n"+st.BeforeRemoval(n))); err != nil {
+			if err := confirmer.Confirm(c, strings.TrimSpace(loss+"\n"+st.BeforeRemoval(n))); err != nil {
 				return err
 			}
 			args = append(args, "YES")
 		}
 		result = cmp.Or(describeTakeover(st, n), result)
 	}
-	if _, err := node.call(args...); err != nil {
+	if _, err := node.Call(args...); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Node %s was removed. %s\n", nodeArg, result)
@@ -244,7 +245,7 @@ func describeTakeover(st *control.ClusterStatus, n *control.NodeStatus) string {
 	return strings.Join(sentences, " ")
 }
 
-func moveCommand(node *nodeClient) *cobra.Command {
+func moveCommand(node *cli.NodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move SHARD NODE",
 		Short: "Move a shard to another node without downtime",
@@ -253,8 +254,8 @@ func moveCommand(node *nodeClient) *cobra.Command {
 			if _, err := parseShard(args[0]); err != nil {
 				return err
 			}
-			defer node.close()
-			if _, err := node.call("TROUPE", "MOVE", args[0], args[1]); err != nil {
+			defer node.Close()
+			if _, err := node.Call("TROUPE", "MOVE", args[0], args[1]); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(),
@@ -308,12 +309,13 @@ func (p *progressLine) finish(err error, messages ...string) error {
 // watchStatus shows the status every second until ctx is done. If the node does not respond, it shows the error and
 // keeps trying.
 func watchStatus(
-	ctx context.Context, node *nodeClient, out io.Writer, show func(io.Writer, *control.ClusterStatus, time.Time) error,
+	ctx context.Context, node *cli.NodeClient, out io.Writer,
+	show func(io.Writer, *control.ClusterStatus, time.Time) error,
 ) error {
 	isTerminal := terminal.IsTerminal(out)
 	for {
 		var page strings.Builder
-		st, err := node.status()
+		st, err := node.Status()
 		if err == nil {
 			err = show(&page, st, time.Now())
 		}

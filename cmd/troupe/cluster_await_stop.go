@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
@@ -16,7 +17,7 @@ import (
 // longer than a failover or an election, so that a brief interruption does not count.
 const notServingTimeout = 10 * time.Second
 
-func awaitStopCommand(node *nodeClient) *cobra.Command {
+func awaitStopCommand(node *cli.NodeClient) *cobra.Command {
 	var w stopWaiter
 	cmd := &cobra.Command{
 		Use:   "await-stop",
@@ -29,7 +30,7 @@ func awaitStopCommand(node *nodeClient) *cobra.Command {
 			"with 1 if the node has refused the check for ten seconds, as it does for a wrong password.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
+			defer node.Close()
 			w.check = func() (stopCheck, error) { return checkStop(node) }
 			w.addresses = countAddresses
 			return w.wait(c.Context(), c.OutOrStdout())
@@ -64,7 +65,7 @@ func (w *stopWaiter) wait(ctx context.Context, out io.Writer) error {
 		case check.Verdict == health.NeverSafe:
 			return p.finish(exitNeverSafe, "WARNING: the node is stopping, although this cluster cannot spare one.",
 				check.String())
-		case timedOut && err != nil && !errors.As(err, new(unavailableError)):
+		case timedOut && err != nil && !errors.As(err, new(cli.UnavailableError)):
 			return p.finish(err)
 		case timedOut:
 			return p.finish(nil, "The node may stop, because it is not serving: "+check.Reason+".")

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
@@ -30,7 +31,7 @@ func TestAwaitStop(t *testing.T) {
 		"all are stopping":  {check: notYet},
 		"no quorum":         {check: noQuorum, after: notServingTimeout},
 		"check is refused":  {checkErr: io.EOF, remaining: 2, after: notServingTimeout, want: io.EOF},
-		"still starting up": {checkErr: unavailableError{err: io.EOF}, remaining: 2, after: notServingTimeout},
+		"still starting up": {checkErr: cli.UnavailableError{Err: io.EOF}, remaining: 2, after: notServingTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), forever)

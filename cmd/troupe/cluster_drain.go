@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 )
@@ -29,7 +30,7 @@ const drainHelp = "Nothing is drained if the keys and their replicas would not f
 	"you pass --force. The exit code is 0 only if the drained nodes can be stopped.\n" +
 	"Ctrl-C stops only this command; the drain continues. To undo a drain, restart the node."
 
-func drainCommand(node *nodeClient) *cobra.Command {
+func drainCommand(node *cli.NodeClient) *cobra.Command {
 	d := drainer{node: node}
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -38,8 +39,8 @@ func drainCommand(node *nodeClient) *cobra.Command {
 			"replicas.\n" + drainHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
-			st, err := node.status()
+			defer node.Close()
+			st, err := node.Status()
 			if err != nil {
 				return err
 			}
@@ -56,7 +57,7 @@ func drainCommand(node *nodeClient) *cobra.Command {
 
 // drainer implements drain and shrink.
 type drainer struct {
-	node  *nodeClient
+	node  *cli.NodeClient
 	force bool
 }
 
@@ -82,8 +83,8 @@ func (d *drainer) drain(
 	}
 	if remaining := len(remainingNodes(st, ids...)); remaining < st.ReplicationFactor {
 		warning := fmt.Sprintf("Warning: the drain leaves %s for a replication factor of %d, so all shards will be "+
-			"under-replicated. Add a node.", plural(remaining, "node"), st.ReplicationFactor)
-		fmt.Fprintln(out, wrapForTerminal(warning, out))
+			"under-replicated. Add a node.", cli.Plural(remaining, "node"), st.ReplicationFactor)
+		fmt.Fprintln(out, cli.WrapForTerminal(warning, out))
 	}
 	for _, id := range ids {
 		if err := awaitDrain(ctx, d.node, id, out); err != nil {
@@ -99,7 +100,7 @@ func (d *drainer) begin(ids []string) error {
 	if d.force {
 		args = append(args, "FORCE")
 	}
-	_, err := d.node.call(args...)
+	_, err := d.node.Call(args...)
 	if err == nil {
 		return nil
 	}
@@ -124,10 +125,10 @@ func remainingNodes(st *control.ClusterStatus, drainedIDs ...string) []control.N
 
 // awaitDrain shows the progress of a drain until the node is empty and its replicas have been replaced. It returns an
 // error if the drain or the replacement stalls, or if ctx is cancelled.
-func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer) error {
+func awaitDrain(ctx context.Context, node *cli.NodeClient, id string, out io.Writer) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for progressAt := time.Now(); ; {
-		st, err := node.status()
+		st, err := node.Status()
 		if err != nil {
 			return p.finish(err)
 		}
@@ -144,7 +145,7 @@ func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer)
 		switch stalled := time.Since(progressAt) > drainStallTimeout; {
 		case n.State == topology.Down.String():
 			return p.finish(fmt.Errorf("node %s went down with %s still on it; `troupe cluster status` "+
-				"says whether to restart or remove it", nodeName(n), plural(n.Shards, "shard")))
+				"says whether to restart or remove it", nodeName(n), cli.Plural(n.Shards, "shard")))
 		case !draining && stalled:
 			return p.finish(fmt.Errorf("node %s is no longer draining, because it has restarted or a part of the "+
 				"cluster is unreachable; see `troupe cluster status`", nodeName(n)))
@@ -158,7 +159,7 @@ func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer)
 			if err != nil {
 				return p.finish(err)
 			}
-			return p.finish(nil, wrapForTerminal(result, out))
+			return p.finish(nil, cli.WrapForTerminal(result, out))
 		}
 		p.show(drainLine(st, n))
 		select {
@@ -194,7 +195,7 @@ func drainResult(c *health.Cluster, n *control.NodeStatus) (string, error) {
 	if remaining := len(remainingNodes(st, n.ID)); remaining < st.ReplicationFactor {
 		return fmt.Sprintf("Node %s is empty and can be stopped, but all shards are then under-replicated: the "+
 			"cluster has %s left for a replication factor of %d.",
-			nodeName(n), plural(remaining, "node"), st.ReplicationFactor), nil
+			nodeName(n), cli.Plural(remaining, "node"), st.ReplicationFactor), nil
 	}
 	return fmt.Sprintf("Node %s is empty and can be stopped without data loss.", nodeName(n)), nil
 }
@@ -208,7 +209,7 @@ func drainLine(st *control.ClusterStatus, n *control.NodeStatus) string {
 	case n.Shards == 0:
 		return nodeName(n) + ": no shards left, transferring its vote"
 	}
-	line := fmt.Sprintf("%s: %s left", nodeName(n), plural(n.Shards, "shard"))
+	line := fmt.Sprintf("%s: %s left", nodeName(n), cli.Plural(n.Shards, "shard"))
 	for i := range st.Moves {
 		if m := &st.Moves[i]; m.From == n.Number {
 			line += fmt.Sprintf(", shard %d → %s %s", m.Shard, nameOf(st, m.To), movePercent(m))

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -13,9 +14,9 @@ import (
 
 // The exit codes of `status`, other than 0 for success and 1 for an error.
 const (
-	exitUnavailable exitCode = 2 // some keys are unavailable
-	exitTimedOut    exitCode = 3 // with --wait: the cluster could not spare a node in time
-	exitNeverSafe   exitCode = 4 // with --wait: the cluster can never spare a node
+	exitUnavailable cli.ExitCode = 2 // some keys are unavailable
+	exitTimedOut    cli.ExitCode = 3 // with --wait: the cluster could not spare a node in time
+	exitNeverSafe   cli.ExitCode = 4 // with --wait: the cluster can never spare a node
 )
 
 // allShardsAvailable reports whether the node has quorum and every shard is up.
@@ -27,9 +28,9 @@ func allShardsAvailable(st *control.ClusterStatus) bool {
 const statsWindowSeconds = 4
 
 // fetchStats returns the recent stats of all nodes. extraArgs are appended to TROUPE STATS.
-func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []stats.NodeReport, err error) {
+func fetchStats(node *cli.NodeClient, now time.Time, extraArgs ...string) (nodes []stats.NodeReport, err error) {
 	requested := time.Now()
-	text, err := node.call(
+	text, err := node.Call(
 		append([]string{"TROUPE", "STATS", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
 	if err != nil {
 		return nil, err
@@ -58,6 +59,6 @@ func (v *statusView) printHealth(w io.Writer, st *control.ClusterStatus, nodes [
 		default:
 			f.Summary = v.style.Good(f.Summary)
 		}
-		fmt.Fprintf(w, "%s\n%s\n", f.Summary, wrapForTerminal(f.Advice(), v.out))
+		fmt.Fprintf(w, "%s\n%s\n", f.Summary, cli.WrapForTerminal(f.Advice(), v.out))
 	}
 }

@@ -8,11 +8,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-func keyPatternCommand(node *nodeClient) *cobra.Command {
+func keyPatternCommand(node *cli.NodeClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "key-pattern",
 		Short: "Manage the patterns that keep related keys on one shard",
@@ -29,14 +30,14 @@ func keyPatternCommand(node *nodeClient) *cobra.Command {
 	return cmd
 }
 
-func listKeyPatternsCommand(node *nodeClient) *cobra.Command {
+func listKeyPatternsCommand(node *cli.NodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "Print the key patterns, one per line",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
-			st, err := node.status()
+			defer node.Close()
+			st, err := node.Status()
 			if err != nil {
 				return err
 			}
@@ -49,15 +50,15 @@ func listKeyPatternsCommand(node *nodeClient) *cobra.Command {
 }
 
 // changeKeyPatternCommand returns the command for one verb of TROUPE KEY-PATTERN. done formats its result.
-func changeKeyPatternCommand(node *nodeClient, verb, short, done string) *cobra.Command {
+func changeKeyPatternCommand(node *cli.NodeClient, verb, short, done string) *cobra.Command {
 	var renameKeys bool
 	cmd := &cobra.Command{
 		Use:   verb + " PATTERN",
 		Short: short,
 		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
-			node.extraReplyTime = keyPatternSearchTime
+			defer node.Close()
+			node.ExtraReplyTime = cli.KeyPatternSearchTime
 			out := c.OutOrStdout()
 			pattern, err := topology.ParseKeyPattern(args[0])
 			if err != nil {
@@ -67,7 +68,7 @@ func changeKeyPatternCommand(node *nodeClient, verb, short, done string) *cobra.
 				r := patternRename{node, pattern, verb, progressLine{w: out, isTerminal: terminal.IsTerminal(out)}}
 				err = r.progress.finish(r.run(c.Context()))
 			} else {
-				_, err = node.call("TROUPE", "KEY-PATTERN", verb, args[0])
+				_, err = node.Call("TROUPE", "KEY-PATTERN", verb, args[0])
 			}
 			if err == nil {
 				fmt.Fprintf(out, done, suggest.Quote(args[0]))

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -27,7 +28,7 @@ const (
 // Its only write is RENAMENX, so every value is in the cluster under exactly one of its two names at all times. The
 // names are its only state, so a second run completes one that was interrupted.
 type patternRename struct {
-	node     *nodeClient
+	node     *cli.NodeClient
 	pattern  *topology.KeyPattern
 	verb     string // "add" or "remove"
 	progress progressLine
@@ -35,7 +36,7 @@ type patternRename struct {
 
 // run makes the change. It tries to restore the names even if the change fails or ctx is cancelled.
 func (r *patternRename) run(ctx context.Context) error {
-	info, err := r.node.call("INFO", "cluster", "memory")
+	info, err := r.node.Call("INFO", "cluster", "memory")
 	switch {
 	case err != nil:
 		return err
@@ -58,7 +59,7 @@ func (r *patternRename) run(ctx context.Context) error {
 
 // change renames the matching keys and changes the pattern, unless an earlier run has done so.
 func (r *patternRename) change(ctx context.Context) error {
-	st, err := r.node.status()
+	st, err := r.node.Status()
 	if err != nil || slices.Contains(st.KeyPatterns, r.pattern.String()) == (r.verb == "add") {
 		return err
 	}
@@ -79,7 +80,7 @@ func (r *patternRename) change(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	_, err = r.node.call("TROUPE", "KEY-PATTERN", r.verb, r.pattern.String())
+	_, err = r.node.Call("TROUPE", "KEY-PATTERN", r.verb, r.pattern.String())
 	return err
 }
 
@@ -126,7 +127,7 @@ type keyPass struct {
 // visit runs a pass.
 func (r *patternRename) visit(ctx context.Context, p *keyPass) error {
 	for db := 0; ; db++ {
-		_, err := r.node.call("SELECT", strconv.Itoa(db))
+		_, err := r.node.Call("SELECT", strconv.Itoa(db))
 		if err != nil && strings.Contains(err.Error(), "DB index is out of range") {
 			return p.failure
 		}
@@ -134,7 +135,7 @@ func (r *patternRename) visit(ctx context.Context, p *keyPass) error {
 			err = r.visitDatabase(ctx, p, db)
 		}
 		if err != nil {
-			r.node.close() // The connection may have unread replies.
+			r.node.Close() // The connection may have unread replies.
 			return err
 		}
 	}
@@ -142,7 +143,7 @@ func (r *patternRename) visit(ctx context.Context, p *keyPass) error {
 
 func (r *patternRename) visitDatabase(ctx context.Context, p *keyPass, db int) error {
 	for cursor := "0"; ctx.Err() == nil; {
-		v, err := r.node.query("SCAN", cursor, "MATCH", p.glob, "COUNT", strconv.Itoa(renameBatchKeys))
+		v, err := r.node.Query("SCAN", cursor, "MATCH", p.glob, "COUNT", strconv.Itoa(renameBatchKeys))
 		if err != nil || len(v.Elems) != 2 {
 			return cmp.Or(err, errors.New("the reply to SCAN is malformed"))
 		}
@@ -151,7 +152,7 @@ func (r *patternRename) visitDatabase(ctx context.Context, p *keyPass, db int) e
 			return err
 		}
 		if p.succeeded > 0 {
-			r.progress.show(p.label + " " + formatKeys(p.succeeded) + ".")
+			r.progress.show(p.label + " " + cli.FormatKeys(p.succeeded) + ".")
 		}
 		cursor = string(v.Elems[0].Text)
 		if cursor == "0" {
@@ -162,23 +163,23 @@ func (r *patternRename) visitDatabase(ctx context.Context, p *keyPass, db int) e
 }
 
 // send sends the commands for some keys as one pipeline, and reads their replies.
-func (p *keyPass) send(node *nodeClient, db int, keys []client.Value) error {
+func (p *keyPass) send(node *cli.NodeClient, db int, keys []client.Value) error {
 	var batch []byte
 	for _, key := range keys {
 		batch = client.AppendCommand(batch, p.command(string(key.Text))...)
 	}
-	if err := node.conn.SendRaw(batch); err != nil {
+	if err := node.Conn.SendRaw(batch); err != nil {
 		return err
 	}
 	for _, key := range keys {
-		v, err := node.conn.Read(replyTimeout + node.extraReplyTime)
+		v, err := node.Conn.Read(cli.ReplyTimeout + node.ExtraReplyTime)
 		n, notNumber := strconv.Atoi(string(v.Text))
 		switch {
 		case err != nil:
-			return fmt.Errorf("the connection to the node at %s failed: %w", node.addr(), err)
+			return fmt.Errorf("the connection to the node at %s failed: %w", node.Addr(), err)
 		case v.Kind == client.Error && string(v.Text) != "ERR no such key":
 			return fmt.Errorf("key %s in database %d: %w", client.Quote(key.Text), db,
-				node.explainError(string(v.Text)))
+				node.ExplainError(string(v.Text)))
 		case notNumber != nil: // The key has expired, or SCAN has returned it twice.
 		case n >= p.least:
 			p.succeeded++

@@ -5,10 +5,11 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
-func acknowledgeLossCommand(node *nodeClient) *cobra.Command {
+func acknowledgeLossCommand(node *cli.NodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "acknowledge-loss ID",
 		Short: "Stop reporting a data loss",
@@ -21,12 +22,12 @@ func acknowledgeLossCommand(node *nodeClient) *cobra.Command {
 			if err != nil || id == 0 {
 				return fmt.Errorf("%q is not a loss ID; see `troupe cluster status`", args[0])
 			}
-			defer node.close()
-			st, err := node.status()
+			defer node.Close()
+			st, err := node.Status()
 			if err != nil {
 				return err
 			}
-			if _, err := node.call("TROUPE", "ACKNOWLEDGE-LOSS", args[0]); err != nil {
+			if _, err := node.Call("TROUPE", "ACKNOWLEDGE-LOSS", args[0]); err != nil {
 				return err
 			}
 			if len(st.Losses) == 0 || st.Losses[0].ID > id {

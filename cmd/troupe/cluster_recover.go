@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -24,8 +25,8 @@ const staleWarning = "The surviving nodes may be stale. If a majority of the vot
 	"them, every shard loses the writes since then. Afterwards, add the missing keys from the last point " +
 	"before the recovery with `troupe restore URL --at TIME --merge`."
 
-func recoverCommand(node *nodeClient) *cobra.Command {
-	var confirmer confirmation
+func recoverCommand(node *cli.NodeClient) *cobra.Command {
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover from a permanent loss of quorum",
@@ -36,16 +37,16 @@ func recoverCommand(node *nodeClient) *cobra.Command {
 			splitBrainWarning,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
+			defer node.Close()
 			return recoverCluster(c, node, &confirmer)
 		},
 	}
-	confirmer.addFlag(cmd)
+	confirmer.AddFlag(cmd)
 	return cmd
 }
 
-func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation) error {
-	st, err := node.status()
+func recoverCluster(c *cobra.Command, node *cli.NodeClient, confirmer *cli.Confirmation) error {
+	st, err := node.Status()
 	if err != nil {
 		return err
 	}
@@ -53,10 +54,10 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	if err != nil {
 		return err
 	}
-	if err := confirmer.confirm(c, prompt); err != nil {
+	if err := confirmer.Confirm(c, prompt); err != nil {
 		return err
 	}
-	if _, err := node.call("TROUPE", "RECOVER", "YES"); err != nil {
+	if _, err := node.Call("TROUPE", "RECOVER", "YES"); err != nil {
 		return err
 	}
 	return waitUntilAvailable(c.Context(), node, c.OutOrStdout())
@@ -82,7 +83,7 @@ func recoveryPrompt(st *control.ClusterStatus) (string, error) {
 	var lines []string
 	if len(m.Nodes) > 0 {
 		lines = append(lines, fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.",
-			strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), formatKeys(m.Keys)),
+			strings.Join(m.Nodes, ", "), cli.Plural(m.Shards, "shard"), cli.FormatKeys(m.Keys)),
 			"Recovering without them permanently loses these keys, even if the nodes come back.", splitBrainWarning)
 	}
 	if len(m.WithoutCatalog) > 0 && !st.LacksCatalog() {
@@ -98,10 +99,10 @@ func recoveryPrompt(st *control.ClusterStatus) (string, error) {
 }
 
 // waitUntilAvailable waits until all shards are available, and shows the count in the meantime.
-func waitUntilAvailable(ctx context.Context, node *nodeClient, out io.Writer) error {
+func waitUntilAvailable(ctx context.Context, node *cli.NodeClient, out io.Writer) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for end := time.Now().Add(recoverTimeout); ; {
-		st, err := node.status()
+		st, err := node.Status()
 		// A node that is switching to the recovered cluster has no status for a moment.
 		summary := "waiting for this node to join the recovered cluster"
 		if err == nil {
@@ -111,7 +112,7 @@ func waitUntilAvailable(ctx context.Context, node *nodeClient, out io.Writer) er
 		}
 		if err == nil && allShardsAvailable(st) {
 			result := fmt.Sprintf("Recovery complete: %s, %s, all available.",
-				plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard"))
+				cli.Plural(len(st.Nodes), "node"), cli.Plural(len(st.Shards), "shard"))
 			if len(st.Losses) > 0 {
 				result += " Some data was lost; see `troupe cluster status`."
 			}

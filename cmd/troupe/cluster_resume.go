@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
-func resumeCommand(node *nodeClient) *cobra.Command {
-	var confirmer confirmation
+func resumeCommand(node *cli.NodeClient) *cobra.Command {
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "resume NODE",
 		Short: "Let a node that has lost data join without its replica",
@@ -18,8 +19,8 @@ func resumeCommand(node *nodeClient) *cobra.Command {
 			"their data are not affected.\nNODE is the name of the waiting node.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
-			st, err := node.status()
+			defer node.Close()
+			st, err := node.Status()
 			if err != nil {
 				return err
 			}
@@ -30,11 +31,11 @@ func resumeCommand(node *nodeClient) *cobra.Command {
 			replicas := strings.Join(wait.For, ", ")
 			prompt := fmt.Sprintf("%s is waiting for %s, which may have writes to its %s that it lacks.\nResuming "+
 				"permanently loses these writes, even if %[2]s comes back.", wait.Node, replicas,
-				plural(wait.Shards, "shard"))
-			if err := confirmer.confirm(c, prompt); err != nil {
+				cli.Plural(wait.Shards, "shard"))
+			if err := confirmer.Confirm(c, prompt); err != nil {
 				return err
 			}
-			if _, err := node.call("TROUPE", "RESUME", wait.Node, "YES"); err != nil {
+			if _, err := node.Call("TROUPE", "RESUME", wait.Node, "YES"); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "%s is joining without %s. The cluster's status will report the loss.\n",
@@ -42,6 +43,6 @@ func resumeCommand(node *nodeClient) *cobra.Command {
 			return nil
 		},
 	}
-	confirmer.addFlag(cmd)
+	confirmer.AddFlag(cmd)
 	return cmd
 }

@@ -7,10 +7,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-func shrinkCommand(node *nodeClient) *cobra.Command {
+func shrinkCommand(node *cli.NodeClient) *cobra.Command {
 	d := drainer{node: node}
 	var running string
 	var statefulSet bool
@@ -25,12 +26,12 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 			if err != nil || keep < 1 {
 				return fmt.Errorf("%q: expected the number of nodes to keep, at least 1", args[0])
 			}
-			defer node.close()
-			st, err := node.status()
+			defer node.Close()
+			st, err := node.Status()
 			if (err != nil || !st.Quorum) && running != "" {
 				if n, dnsErr := countAddresses(c.Context(), running); dnsErr == nil && n <= keep {
 					fmt.Fprintf(c.OutOrStdout(), "The cluster is unavailable, and has %s. Nothing to drain.\n",
-						plural(n, "running node"))
+						cli.Plural(n, "running node"))
 					return nil
 				}
 			}
@@ -45,7 +46,7 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 				}
 			}
 			if len(surplus) == 0 {
-				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s. Nothing to drain.\n", plural(len(nodes), "node"))
+				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s. Nothing to drain.\n", cli.Plural(len(nodes), "node"))
 				return nil
 			}
 			return d.drain(c.Context(), st, surplus, c.OutOrStdout())

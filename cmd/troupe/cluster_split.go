@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -23,7 +24,7 @@ const (
 	maxListedSplits = 5
 )
 
-func splitCommand(node *nodeClient) *cobra.Command {
+func splitCommand(node *cli.NodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "split SHARD [NODE]",
 		Short: "Split a shard in two without downtime",
@@ -38,12 +39,12 @@ func splitCommand(node *nodeClient) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer node.close()
-			st, err := node.status()
+			defer node.Close()
+			st, err := node.Status()
 			if err != nil {
 				return err
 			}
-			if _, err := node.call(append([]string{"TROUPE", "SPLIT"}, args...)...); err != nil {
+			if _, err := node.Call(append([]string{"TROUPE", "SPLIT"}, args...)...); err != nil {
 				return err
 			}
 			return awaitSplit(c.Context(), node, shard, st.Splits, c.OutOrStdout())
@@ -53,10 +54,12 @@ func splitCommand(node *nodeClient) *cobra.Command {
 
 // awaitSplit shows progress until the shard has a finished split that is not among the earlier ones. It returns an
 // error if that split was aborted, or if ctx is cancelled.
-func awaitSplit(ctx context.Context, node *nodeClient, shard int, earlier []control.SplitStatus, out io.Writer) error {
+func awaitSplit(
+	ctx context.Context, node *cli.NodeClient, shard int, earlier []control.SplitStatus, out io.Writer,
+) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for seenAt := time.Now(); time.Since(seenAt) < splitVisibleTimeout; {
-		st, err := node.status()
+		st, err := node.Status()
 		if err != nil {
 			return p.finish(fmt.Errorf("the split has begun, but its outcome is unknown; see "+
 				"`troupe cluster status` before you split the shard again: %w", err))
@@ -82,7 +85,7 @@ func awaitSplit(ctx context.Context, node *nodeClient, shard int, earlier []cont
 		"`troupe cluster status --shards`", shard))
 }
 
-func reportSplit(p *progressLine, node *nodeClient, s *control.SplitStatus) error {
+func reportSplit(p *progressLine, node *cli.NodeClient, s *control.SplitStatus) error {
 	if !s.Aborted {
 		return p.finish(nil, fmt.Sprintf("Shard %d was split. The new shard %d on %s has slots %d-%d.",
 			s.Shard, s.NewShard, s.ToName, s.FirstSlot, s.LastSlot))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -22,8 +23,8 @@ import (
 
 // statusView renders the cluster status for humans.
 type statusView struct {
-	node       *nodeClient // the source of stats; nil skips them
-	out        io.Writer   // where the output is eventually written; determines the line width
+	node       *cli.NodeClient // the source of stats; nil skips them
+	out        io.Writer       // where the output is eventually written; determines the line width
 	style      terminal.Style
 	target     suggest.Target // the node to connect to in any suggested command
 	listShards bool           // also show each shard and the catalog
@@ -89,7 +90,7 @@ func updateKeyCounts(st *control.ClusterStatus, reports []stats.NodeReport) {
 
 func (v *statusView) showPlacement(w io.Writer, st *control.ClusterStatus, reports []stats.NodeReport) {
 	if f := health.ExplainPlacement(&health.Cluster{Status: st, Nodes: reports, Target: v.target}); f != nil {
-		fmt.Fprintf(w, "\n%s\n", wrapForTerminal(strings.TrimSpace(f.Summary+"\n"+f.Detail), v.out))
+		fmt.Fprintf(w, "\n%s\n", cli.WrapForTerminal(strings.TrimSpace(f.Summary+"\n"+f.Detail), v.out))
 	}
 }
 
@@ -110,7 +111,8 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 	}
 	point := "there is no restore point yet"
 	if b.Point != 0 {
-		point = "the newest restore point is " + formatDuration(time.Duration(b.AgeMillis)*time.Millisecond) + " old"
+		point = "the newest restore point is " +
+			cli.FormatDuration(time.Duration(b.AgeMillis)*time.Millisecond) + " old"
 	} else if b.State == stats.BackupFenced {
 		point = "the archive has the restore points of another cluster"
 	}
@@ -192,7 +194,7 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 			state += ", this node"
 		}
 		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zoneColumn(n.Zone), n.Shards,
-			formatCount(n.Keys), formatUsage(n), replicasColumn(replicaList(cluster, shardsOf(st, n)...)), state)
+			cli.FormatCount(n.Keys), formatUsage(n), replicasColumn(replicaList(cluster, shardsOf(st, n)...)), state)
 	}
 	summarizeNodes(w, omitted)
 	if headroom := health.DescribeHeadroom(st); headroom != "" {
@@ -215,10 +217,10 @@ func showFailovers(w io.Writer, st *control.ClusterStatus, now time.Time) {
 		suffix := ""
 		if failover.UnresponsiveMillis > 0 {
 			suffix = ", which had been unresponsive for " +
-				formatDuration(time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
+				cli.FormatDuration(time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
 		}
 		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(failover.At, now), failover.ToName,
-			plural(failover.Shards, "shard"), failover.FromName, suffix)
+			cli.Plural(failover.Shards, "shard"), failover.FromName, suffix)
 	}
 }
 
@@ -246,7 +248,7 @@ func nodeState(st *control.ClusterStatus, n *control.NodeStatus, now time.Time) 
 	if n.State == topology.Up.String() || n.Since == 0 {
 		return n.DisplayState()
 	}
-	state := n.DisplayState() + " for " + formatDuration(now.Sub(time.UnixMilli(n.Since)))
+	state := n.DisplayState() + " for " + cli.FormatDuration(now.Sub(time.UnixMilli(n.Since)))
 	if n.State == topology.Down.String() && n.OnDisk && n.Shards > 0 {
 		state += ", data on disk"
 	}
@@ -265,7 +267,7 @@ func showMoves(w io.Writer, st *control.ClusterStatus) {
 			subject = "split of " + subject
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", subject, nameOf(st, m.From), nameOf(st, m.To),
-			moveBar(m), movePercent(m), formatCount(m.KeysLeft), health.MoveReason(m.Reason))
+			moveBar(m), movePercent(m), cli.FormatCount(m.KeysLeft), health.MoveReason(m.Reason))
 	}
 }
 
@@ -324,7 +326,7 @@ func showShards(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 		}
 		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n",
 			shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Primary),
-			replicasColumn(replicaList(cluster, first)), epoch, formatCount(keys), shardState(st, first, now))
+			replicasColumn(replicaList(cluster, first)), epoch, cli.FormatCount(keys), shardState(st, first, now))
 	}
 }
 
@@ -353,7 +355,7 @@ func shardState(st *control.ClusterStatus, s *control.ShardStatus, now time.Time
 	case s.LostAt != 0 && s.LostKeys == 0:
 		state += ", lost data " + formatAgo(s.LostAt, now)
 	case s.LostAt != 0:
-		state += fmt.Sprintf(", lost about %s keys %s", formatCount(s.LostKeys), formatAgo(s.LostAt, now))
+		state += fmt.Sprintf(", lost about %s keys %s", cli.FormatCount(s.LostKeys), formatAgo(s.LostAt, now))
 	}
 	return state
 }
@@ -395,5 +397,5 @@ func formatAgo(at int64, now time.Time) string {
 	if at == 0 {
 		return "-"
 	}
-	return formatDuration(now.Sub(time.UnixMilli(at))) + " ago"
+	return cli.FormatDuration(now.Sub(time.UnixMilli(at))) + " ago"
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
@@ -39,7 +40,7 @@ func formatUsage(n *control.NodeStatus) string {
 	if n.Capacity == 0 || n.State == topology.Down.String() {
 		return "-"
 	}
-	return fmt.Sprintf("%d%% of %s", percentFull(n), formatBytes(float64(n.Capacity)))
+	return fmt.Sprintf("%d%% of %s", percentFull(n), cli.FormatBytes(float64(n.Capacity)))
 }
 
 // percentFull returns how much of its capacity a node uses, or control.Unknown.
@@ -71,7 +72,7 @@ func summarizeNodes(w io.Writer, nodes []*control.NodeStatus) {
 		usage = ", " + formatSpread(full) + "% full"
 	}
 	fmt.Fprintf(w, "Also up: %s with %s shards and %s keys each%s. Add --nodes to list them.\n",
-		plural(len(nodes), "node"), formatSpread(shards), formatSpread(keys), usage)
+		cli.Plural(len(nodes), "node"), formatSpread(shards), formatSpread(keys), usage)
 }
 
 // formatSpread formats the lowest and the highest of some counts, which may be control.Unknown.
@@ -80,8 +81,8 @@ func formatSpread(counts []int64) string {
 	case control.Unknown:
 		return "an unknown number of"
 	case high:
-		return formatCount(low)
+		return cli.FormatCount(low)
 	default:
-		return formatCount(low) + " to " + formatCount(high)
+		return cli.FormatCount(low) + " to " + cli.FormatCount(high)
 	}
 }

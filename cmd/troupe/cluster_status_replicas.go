@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 )
@@ -22,7 +23,7 @@ func showSyncs(w io.Writer, c *health.Cluster, now time.Time) {
 			st.FullyReplicated(), len(st.Shards), st.Sync.Repairing))
 	}
 	if st.Sync.Replacing > 0 {
-		sentences = append(sentences, "Moving the replicas of "+plural(st.Sync.Replacing, "shard")+".")
+		sentences = append(sentences, "Moving the replicas of "+cli.Plural(st.Sync.Replacing, "shard")+".")
 	}
 	if len(sentences) == 0 {
 		return

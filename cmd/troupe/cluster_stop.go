@@ -5,10 +5,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
-func stopCommand(node *nodeClient) *cobra.Command {
-	var confirmer confirmation
+func stopCommand(node *cli.NodeClient) *cobra.Command {
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "stop",
 		Short: "Stop all nodes, leaving their data on their disks",
@@ -18,27 +19,27 @@ func stopCommand(node *nodeClient) *cobra.Command {
 			"If a node has no --dir, the command warns that keys can be lost and asks for confirmation.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
+			defer node.Close()
 			return stopCluster(c, node, &confirmer)
 		},
 	}
-	confirmer.addFlag(cmd)
+	confirmer.AddFlag(cmd)
 	return cmd
 }
 
-func stopCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation) error {
-	st, err := node.status()
+func stopCluster(c *cobra.Command, node *cli.NodeClient, confirmer *cli.Confirmation) error {
+	st, err := node.Status()
 	if err != nil {
 		return err
 	}
 	args := []string{"TROUPE", "STOP"}
 	if warning := st.StopWarning(); warning != "" {
-		if err := confirmer.confirm(c, warning); err != nil {
+		if err := confirmer.Confirm(c, warning); err != nil {
 			return err
 		}
 		args = append(args, "YES")
 	}
-	if _, err := node.call(args...); err != nil {
+	if _, err := node.Call(args...); err != nil {
 		return err
 	}
 	stopped := len(st.Nodes)
@@ -49,6 +50,6 @@ func stopCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation) er
 		}
 	}
 	fmt.Fprintf(c.OutOrStdout(), "The cluster has stopped serving, and %s will exit in a moment.\n",
-		plural(stopped, "node"))
+		cli.Plural(stopped, "node"))
 	return nil
 }

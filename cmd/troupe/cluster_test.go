@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 	"github.com/troupedb/troupe/gateway/control"
 )
@@ -157,7 +158,7 @@ func TestClusterCommands(t *testing.T) {
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
 	} {
 		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.args), "--port", port)...)
-		if c.args == "status" && errors.Is(err, exitCode(2)) {
+		if c.args == "status" && errors.Is(err, cli.ExitCode(2)) {
 			err = nil // a node is down
 		}
 		if err != nil || !strings.Contains(out, c.want) {
@@ -169,7 +170,7 @@ func TestClusterCommands(t *testing.T) {
 	}
 	out, err := runCommand(context.Background(), "cluster", "status", "--json", "--port", port)
 	st := &control.ClusterStatus{}
-	if !errors.Is(err, exitCode(2)) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" ||
+	if !errors.Is(err, cli.ExitCode(2)) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" ||
 		len(st.Shards) != 4 {
 		t.Errorf("--json: %v\n%s", err, out)
 	}

@@ -8,12 +8,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-func unsetCommand(node *nodeClient) *cobra.Command {
+func unsetCommand(node *cli.NodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "unset SETTING...",
 		Short: "Return settings to the values in the nodes' flags or files",
@@ -22,8 +23,8 @@ func unsetCommand(node *nodeClient) *cobra.Command {
 			"that CONFIG REWRITE last wrote to its file. `status` lists the overrides that make a difference.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
-			if _, err := node.call(append([]string{"TROUPE", "UNSET"}, args...)...); err != nil {
+			defer node.Close()
+			if _, err := node.Call(append([]string{"TROUPE", "UNSET"}, args...)...); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Each node now uses its own value of %s.\n", strings.Join(args, ", "))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
@@ -15,30 +16,30 @@ import (
 const defaultWaitTimeout = 10 * time.Minute
 
 // waitUntilSafeToStop implements `status --wait`. It also waits for the node itself, which may have just been started.
-func waitUntilSafeToStop(ctx context.Context, node *nodeClient, timeout time.Duration, out io.Writer) error {
+func waitUntilSafeToStop(ctx context.Context, node *cli.NodeClient, timeout time.Duration, out io.Writer) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
-	node.deadline = time.Now().Add(timeout)
+	node.Deadline = time.Now().Add(timeout)
 	for {
 		check, err := checkStop(node)
 		switch {
-		case errors.As(err, new(unavailableError)):
+		case errors.As(err, new(cli.UnavailableError)):
 			check.Verdict, check.Advice, check.Reason = health.NotYetSafe, "Do not stop any node.", err.Error()
 		case err != nil:
 			return p.finish(err)
 		}
-		switch result := wrapForTerminal(check.String(), out); {
+		switch result := cli.WrapForTerminal(check.String(), out); {
 		case check.Verdict == health.SafeToStop:
 			return p.finish(nil, result)
 		case check.Verdict == health.NeverSafe:
 			return p.finish(exitNeverSafe, "This cluster cannot spare a node.", result)
-		case !time.Now().Before(node.deadline):
+		case !time.Now().Before(node.Deadline):
 			return p.finish(exitTimedOut, fmt.Sprintf("Timed out after %v.", timeout), result)
 		}
 		p.show("Waiting: " + check.Reason + ".")
 		select {
 		case <-ctx.Done():
 			return p.finish(ctx.Err())
-		case <-time.After(min(pollInterval, time.Until(node.deadline))):
+		case <-time.After(min(pollInterval, time.Until(node.Deadline))):
 		}
 	}
 }
@@ -51,8 +52,8 @@ type stopCheck struct {
 
 // checkStop asks the cluster whether it can spare a node. It reads the stats after the status, so that they reveal a
 // status that is out of date.
-func checkStop(node *nodeClient) (stopCheck, error) {
-	st, err := node.status()
+func checkStop(node *cli.NodeClient) (stopCheck, error) {
+	st, err := node.Status()
 	if err != nil {
 		return stopCheck{}, err
 	}

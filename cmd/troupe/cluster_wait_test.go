@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 )
 
@@ -16,7 +17,7 @@ func TestWaitFails(t *testing.T) {
 	protected := startTestNode(t, nil, func(c *server.Config) { c.RequirePass = "secret" })
 	for _, c := range []struct {
 		args, port, want string
-		code             exitCode
+		code             cli.ExitCode
 	}{
 		{"--wait", unreplicated, "cannot spare a node", 4},
 		{"--wait", protected, "requires a password", 1},
@@ -24,7 +25,7 @@ func TestWaitFails(t *testing.T) {
 		{"--wait-timeout 1s", unreplicated, "requires --wait", 1},
 	} {
 		out, err := runCommand(t.Context(), append(strings.Fields("cluster status "+c.args), "--port", c.port)...)
-		code := exitCode(1)
+		code := cli.ExitCode(1)
 		_ = errors.As(err, &code)
 		if err == nil || code != c.code || !strings.Contains(fmt.Sprint(out, err), c.want) {
 			t.Errorf("%s: got %v, want %v and %q:\n%s", c.args, err, c.code, c.want, out)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
@@ -68,7 +69,7 @@ func addOtherSettings(f *pflag.FlagSet, cfg *server.Config) {
 	addForeignFlags(f)
 	for _, name := range secretFlags {
 		f.String(name+"-file", "", "`file` that contains the value of --"+name)
-		setSection(f, "Secrets", name+"-file")
+		cli.SetSection(f, "Secrets", name+"-file")
 	}
 }
 
@@ -106,7 +107,7 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 	}
 	f, value := flags.Lookup(d.Name), d.Value()
 	if f == nil {
-		if found := closestFlag(flags, d.Name); found != "" {
+		if found := cli.ClosestFlag(flags, d.Name); found != "" {
 			return fmt.Errorf("unknown directive; did you mean %s?", found)
 		}
 		return errors.New("unknown directive")
@@ -121,24 +122,24 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 	case f.Value.Type() == "stringSlice":
 		value = strings.Join(d.Args, ",")
 	case f.Value.Type() == "bool":
-		var on yesNo
+		var on cli.YesNo
 		if err := on.Set(value); err != nil {
 			return err
 		}
 		value = fmt.Sprint(bool(on))
 	}
 	if err := flags.Set(f.Name, value); err != nil {
-		return errors.New(expectedValue(f, errors.Unwrap(err)))
+		return errors.New(cli.ExpectedValue(f, errors.Unwrap(err)))
 	}
-	return flags.SetAnnotation(f.Name, fromFileAnnotation, []string{d.Location()})
+	return flags.SetAnnotation(f.Name, cli.FromFileAnnotation, []string{d.Location()})
 }
 
-func setInConfigFile(f *pflag.Flag) bool { return len(f.Annotations[fromFileAnnotation]) > 0 }
+func setInConfigFile(f *pflag.Flag) bool { return len(f.Annotations[cli.FromFileAnnotation]) > 0 }
 
 // flagOrigin describes where a flag was set, as "FILE:LINE: name" for a configuration file and as "--name" otherwise.
 func flagOrigin(f *pflag.Flag) string {
 	if setInConfigFile(f) {
-		return f.Annotations[fromFileAnnotation][0] + ": " + f.Name
+		return f.Annotations[cli.FromFileAnnotation][0] + ": " + f.Name
 	}
 	return "--" + f.Name
 }
@@ -156,7 +157,7 @@ func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 		case f.Changed && setInConfigFile(file): // --NAME overrides NAME-file in the configuration file.
 			continue
 		}
-		secret, err := readSecretFile(file.Value.String())
+		secret, err := cli.ReadSecretFile(file.Value.String())
 		if err := cmp.Or(err, flags.Set(name, secret)); err != nil {
 			return fmt.Errorf("--%s: %w", file.Name, err)
 		}

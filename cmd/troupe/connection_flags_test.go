@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 func TestRedisCLIHabits(t *testing.T) {
@@ -40,8 +41,8 @@ func TestRedisCLIHabits(t *testing.T) {
 // A long-running command, such as top, follows a rotation of the password in --pass-file.
 func TestPassFileIsReadForEachConnection(t *testing.T) {
 	port := startTestNode(t, nil, func(c *server.Config) { c.RequirePass = "old" })
-	node, flags, file := &nodeClient{}, &pflag.FlagSet{}, filepath.Join(t.TempDir(), "password")
-	node.addFlags(flags)
+	node, flags, file := &cli.NodeClient{}, &pflag.FlagSet{}, filepath.Join(t.TempDir(), "password")
+	node.AddFlags(flags)
 	if err := flags.Parse([]string{"-p", port, "--pass-file", file}); err != nil {
 		t.Fatal(err)
 	}
@@ -53,9 +54,9 @@ func TestPassFileIsReadForEachConnection(t *testing.T) {
 		expectOutput(t, "ADDRESS", "cluster status -p %s", port)
 		expectOutput(t, "`troupe import switch --host 127.0.0.1 --port "+port+" --pass-file "+file+"`",
 			"import swich -p %s", port)
-		if _, err := node.call("CONFIG", "SET", "requirepass", "new"); err != nil {
+		if _, err := node.Call("CONFIG", "SET", "requirepass", "new"); err != nil {
 			t.Fatal(err)
 		}
-		node.close()
+		node.Close()
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 const (
@@ -65,7 +66,7 @@ func daemonize(out io.Writer) error {
 			return nil
 		case err != nil:
 			_ = child.Wait() // the child has already printed its error
-			return exitCode(1)
+			return cli.ExitCode(1)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway"
 )
 
@@ -88,9 +89,9 @@ func devCommand() *cobra.Command {
 		"following ports. The default is --port + 2742, and 0 disables the consoles")
 	f.StringVar(&dir, "dir", "",
 		"data `directory` for the nodes; by default a temporary directory that is deleted on exit")
-	setSection(f, "Clients", "port", "cluster-mode-port")
-	setSection(f, "Cluster", "nodes", "dir")
-	setSection(f, "Monitoring", "console-port")
+	cli.SetSection(f, "Clients", "port", "cluster-mode-port")
+	cli.SetSection(f, "Cluster", "nodes", "dir")
+	cli.SetSection(f, "Monitoring", "console-port")
 	node.Flags().VisitAll(func(flag *pflag.Flag) {
 		if f.Lookup(flag.Name) == nil && !isPerNodeFlag(flag.Name) && !blocksDevAccess(flag) {
 			flag.Hidden = !slices.Contains(devHelpFlags, flag.Name)
@@ -148,7 +149,7 @@ func newDevCluster(
 		switch {
 		case !f.Changed || isPerNodeFlag(f.Name):
 		case isSecretFlag(f.Name): // arguments are visible to all users of the machine
-			secretEnv = append(secretEnv, envName(f.Name)+"="+f.Value.String())
+			secretEnv = append(secretEnv, cli.EnvName(f.Name)+"="+f.Value.String())
 		default:
 			sharedArgs = append(sharedArgs, "--"+f.Name+"="+f.Value.String())
 		}
@@ -175,7 +176,7 @@ func newDevCluster(
 		}
 		cmd := exec.Command(program, append(args, sharedArgs...)...)
 		cmd.Args[0] = os.Args[0] // so that the child's suggested commands use the program name that the user typed
-		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{envName(childFlag) + "=true"})
+		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{cli.EnvName(childFlag) + "=true"})
 		setProcessGroup(cmd)
 		d.children = append(d.children,
 			&child{name: name, port: ports.client + i, clusterModePort: clusterModePortOf(i), cmd: cmd})

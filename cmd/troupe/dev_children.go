@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -97,18 +98,18 @@ func withParentLifetime(ctx context.Context, in io.Reader) context.Context {
 // awaitReady waits until every node responds, and then up to joinTimeout for the nodes to form one cluster.
 func (d *devCluster) awaitReady(ctx context.Context) error {
 	for _, c := range d.children {
-		node := &nodeClient{host: "127.0.0.1", port: c.port, pass: d.pass}
+		node := &cli.NodeClient{Host: "127.0.0.1", Port: c.port, Pass: d.pass}
 		err := d.await(ctx, readyTimeout, func() bool {
-			_, err := node.call("PING")
+			_, err := node.Call("PING")
 			return err == nil
 		})
-		node.close()
+		node.Close()
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	node := &nodeClient{host: "127.0.0.1", port: d.children[0].port, pass: d.pass}
-	defer node.close()
+	node := &cli.NodeClient{Host: "127.0.0.1", Port: d.children[0].port, Pass: d.pass}
+	defer node.Close()
 	err := d.await(ctx, joinTimeout, func() bool { return d.joined(node) })
 	if errors.Is(err, errWaitTimeout) {
 		d.printf("The nodes are running but have not formed a cluster yet. See `%s`.",
@@ -138,8 +139,8 @@ func (d *devCluster) await(ctx context.Context, timeout time.Duration, ready fun
 }
 
 // joined reports whether node sees all nodes as up and all shards as available.
-func (d *devCluster) joined(node *nodeClient) bool {
-	st, err := node.status()
+func (d *devCluster) joined(node *cli.NodeClient) bool {
+	st, err := node.Status()
 	if err != nil || len(st.Nodes) < len(d.children) {
 		return false
 	}
@@ -171,7 +172,7 @@ func (d *devCluster) printBanner() {
 	}
 	d.printf("\nNodes running: %d.\n  Connect:  %s%s\n            %s\n%s  Watch:    %s\n  Stop:     Ctrl-C\n",
 		len(d.children), d.target().RedisCLI(), others, clusterModeHint(d.children[0].clusterModePort), console,
-		withProgramName(d.target().Troupe("cluster status --watch")))
+		cli.WithProgramName(d.target().Troupe("cluster status --watch")))
 }
 
 // target returns the node to connect to in any suggested command.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -78,9 +79,9 @@ func TestDev(t *testing.T) {
 		t.Fatalf("the banner has no cluster-mode port:\n%s", out.String())
 	}
 	number, _ := strconv.Atoi(match[1])
-	clusterModeNode := &nodeClient{host: "127.0.0.1", port: number}
-	defer clusterModeNode.close()
-	if text, err := clusterModeNode.call("CLUSTER", "INFO"); err != nil || !strings.Contains(text, "cluster_state:ok") {
+	clusterModeNode := &cli.NodeClient{Host: "127.0.0.1", Port: number}
+	defer clusterModeNode.Close()
+	if text, err := clusterModeNode.Call("CLUSTER", "INFO"); err != nil || !strings.Contains(text, "cluster_state:ok") {
 		t.Errorf("CLUSTER INFO on the cluster-mode port: %q %v", text, err)
 	}
 	for i := range 2 {
@@ -89,9 +90,9 @@ func TestDev(t *testing.T) {
 			t.Errorf("node %d: %v\n%s", i+1, err, text)
 		}
 	}
-	node := &nodeClient{host: "127.0.0.1", port: port + 1}
-	defer node.close()
-	info, err := node.call("INFO", "server")
+	node := &cli.NodeClient{Host: "127.0.0.1", Port: port + 1}
+	defer node.Close()
+	info, err := node.Call("INFO", "server")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,9 +176,9 @@ func runDevUntilNodesExit(t *testing.T, signals [2]os.Signal, flags ...string) (
 	out.await(t, "Nodes running: 2.")
 	var nodes []*os.Process
 	for i := range signals {
-		node := &nodeClient{host: "127.0.0.1", port: port + i, pass: "a b"}
-		info, err := node.call("INFO", "server") // The login fails if the node has no password.
-		node.close()
+		node := &cli.NodeClient{Host: "127.0.0.1", Port: port + i, Pass: "a b"}
+		info, err := node.Call("INFO", "server") // The login fails if the node has no password.
+		node.Close()
 		if err != nil {
 			t.Fatal(err)
 		}

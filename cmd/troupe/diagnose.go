@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/diagnostics"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -43,7 +44,7 @@ func diagnoseCommand() *cobra.Command {
 			"to run CONFIG SET.",
 		Example: "  troupe diagnose\n  kubectl exec troupe-0 -- troupe diagnose - > diagnostics.tar.gz",
 		Args:    cobra.MaximumNArgs(1),
-		PreRunE: d.node.fallBackToLocalNode,
+		PreRunE: d.node.FallBackToLocalNode,
 		RunE: func(c *cobra.Command, args []string) error {
 			d.began = time.Now()
 			if len(args) == 0 {
@@ -54,13 +55,13 @@ func diagnoseCommand() *cobra.Command {
 	}
 	cmd.Flags().DurationVar(&d.cpuProfile, "cpu-profile", 5*time.Second, fmt.Sprintf(
 		"`duration` of each node's CPU profile, in whole seconds up to %v; 0 takes none", diagnostics.MaxCPUProfile))
-	d.node.addFlags(cmd.Flags())
+	d.node.AddFlags(cmd.Flags())
 	return cmd
 }
 
 // diagnosis holds the options of `troupe diagnose`.
 type diagnosis struct {
-	node       nodeClient // never connected; each request uses a copy
+	node       cli.NodeClient // never connected; each request uses a copy
 	cpuProfile time.Duration
 	began      time.Time
 }
@@ -81,7 +82,7 @@ func (d *diagnosis) run(c *cobra.Command, path string) (err error) {
 	out := c.OutOrStdout()
 	switch {
 	case path != "-":
-		err = replaceFile(path, write)
+		err = cli.ReplaceFile(path, write)
 	case terminal.IsTerminal(out):
 		return errors.New("standard output is a terminal; redirect it to a file, and run kubectl exec without -t")
 	default: // The archive bypasses out, which rewrites the commands that it finds in its input.
@@ -149,7 +150,7 @@ func (d *diagnosis) writeArchive(ctx context.Context, w io.Writer) (summary stri
 	if files == 0 && firstErr != nil {
 		return "", firstErr
 	}
-	summary = fmt.Sprintf("Collected from %d of %s.\n", responded, plural(nodes, "node"))
+	summary = fmt.Sprintf("Collected from %d of %s.\n", responded, cli.Plural(nodes, "node"))
 	slices.Sort(missing)
 	for _, line := range missing {
 		summary += "Missing " + stats.Printable(line) + ".\n"
@@ -204,12 +205,12 @@ func nodeDir(number topology.MemberNumber, name string) string {
 // collectCluster returns the cluster's status and its nodes. Without a status, only the node that was asked is known.
 func (d *diagnosis) collectCluster() (f collection) {
 	node := d.node
-	defer node.close()
-	if f.err = node.connect(); f.err != nil {
+	defer node.Close()
+	if f.err = node.Connect(); f.err != nil {
 		return f
 	}
-	asked := diagnosedNode{name: node.addr(), dir: nodeDir(0, node.addr())}
-	st, err := node.status()
+	asked := diagnosedNode{name: node.Addr(), dir: nodeDir(0, node.Addr())}
+	st, err := node.Status()
 	if err != nil {
 		f.nodes, f.err = []diagnosedNode{asked}, err
 		f.missing = []string{fmt.Sprintf("the cluster's status, and all nodes but %s: %v", asked.name, err)}
@@ -261,15 +262,15 @@ func (f *collection) addJSON(name string, v any, err error) {
 // other nodes' addresses may not be reachable from here.
 func (d *diagnosis) collectNode(n diagnosedNode) collection {
 	node, f := d.node, collection{dir: n.dir}
-	defer node.close()
-	node.extraReplyTime = d.cpuProfile
+	defer node.Close()
+	node.ExtraReplyTime = d.cpuProfile
 	var report diagnostics.Report
-	text, err := node.call("TROUPE", "DIAGNOSE", fmt.Sprint(n.number), strconv.Itoa(int(d.cpuProfile.Seconds())))
+	text, err := node.Call("TROUPE", "DIAGNOSE", fmt.Sprint(n.number), strconv.Itoa(int(d.cpuProfile.Seconds())))
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &report)
 	}
 	if err != nil {
-		if errors.As(err, &unavailableError{}) { // The node that was asked has failed, and err has advice for that.
+		if errors.As(err, &cli.UnavailableError{}) { // The node that was asked has failed, and err has advice for that.
 			n.advice = ""
 		}
 		f.err, f.missing = err, []string{fmt.Sprintf("all files of %s: %v%s", n.name, err, n.advice)}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 func TestRemoteLocationsAreRejected(t *testing.T) {
@@ -32,7 +33,7 @@ func TestIneffectiveOptionsAreReported(t *testing.T) {
 	for _, name := range []string{"zone", "unixsocketperm", "tls-auth-clients", "lookahead"} {
 		out.await(t, "--"+name+" has no effect")
 	}
-	expectReply(t, nodeClient{host: "127.0.0.1", port: port}, "CONFIG SET list-compress-depth 2", "OK")
+	expectReply(t, cli.NodeClient{Host: "127.0.0.1", Port: port}, "CONFIG SET list-compress-depth 2", "OK")
 	out.await(t, "list-compress-depth")
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/version"
 )
@@ -42,7 +43,7 @@ func TestUsageErrors(t *testing.T) {
 			t.Errorf("troupe %s: no error", c.args)
 			continue
 		}
-		if text := formatError(err); !strings.Contains(text, c.want) || !strings.Contains(text, "\nUsage:  ") ||
+		if text := cli.FormatError(err); !strings.Contains(text, c.want) || !strings.Contains(text, "\nUsage:  ") ||
 			!strings.Contains(text, " --help\n") {
 			t.Errorf("troupe %s: %s", c.args, text)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
@@ -27,8 +28,8 @@ var errImportCannotMerge = errors.New("an import replaces all keys, so it has no
 	"pass these flags to `troupe restore FILE` instead, once for each RDB file")
 
 func importCommand() *cobra.Command {
-	node := &nodeClient{}
-	var confirmer confirmation
+	node := &cli.NodeClient{}
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "import SOURCE",
 		Short: "Import data from a running Redis or from its RDB files",
@@ -47,7 +48,7 @@ func importCommand() *cobra.Command {
 			"  troupe import /var/lib/redis/dump.rdb",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
+			defer node.Close()
 			imp := newImportRun(c, node)
 			switch {
 			case slices.ContainsFunc(restoreOnlyFlags, c.Flags().Changed):
@@ -57,9 +58,9 @@ func importCommand() *cobra.Command {
 					"dump.rdb")
 			case len(args) == 1 && strings.Contains(args[0], "://"):
 				return imp.fromServer(args[0], func() error { return imp.confirmReplace(c, &confirmer, "") })
-			case !pathExists(args[0]) && suggestCommand(c, args[0]) != "":
-				return &usageError{cmd: c,
-					text: "no such file or command " + terminal.Quote(args[0]) + suggestCommand(c, args[0])}
+			case !cli.PathExists(args[0]) && cli.SuggestCommand(c, args[0]) != "":
+				return &cli.UsageError{Cmd: c,
+					Text: "no such file or command " + terminal.Quote(args[0]) + cli.SuggestCommand(c, args[0])}
 			}
 			return imp.fromFiles(args, func() error {
 				return imp.confirmReplace(c, &confirmer,
@@ -71,12 +72,12 @@ func importCommand() *cobra.Command {
 		cmd.Flags().BoolFunc(name, "", func(string) error { return nil })
 		cmd.Flags().Lookup(name).Hidden = true
 	}
-	confirmer.addFlag(cmd)
-	node.addFlags(cmd.PersistentFlags())
+	confirmer.AddFlag(cmd)
+	node.AddFlags(cmd.PersistentFlags())
 	add := func(name string, run func(*importRun) error, short, long string) {
 		cmd.AddCommand(&cobra.Command{Use: name, Short: short, Long: long, Args: cobra.NoArgs,
 			RunE: func(c *cobra.Command, _ []string) error {
-				defer node.close()
+				defer node.Close()
 				return run(newImportRun(c, node))
 			}})
 	}
@@ -103,20 +104,20 @@ func importCommand() *cobra.Command {
 // importRun holds the state of `troupe import`. The backup and restore commands also use it.
 type importRun struct {
 	ctx             context.Context
-	node            *nodeClient
+	node            *cli.NodeClient
 	out             io.Writer
 	began           time.Time
 	lastProgress    time.Time // when progress was last printed
 	progressVisible bool      // the cursor is at the end of a progress line
 }
 
-func newImportRun(c *cobra.Command, node *nodeClient) *importRun {
+func newImportRun(c *cobra.Command, node *cli.NodeClient) *importRun {
 	return &importRun{ctx: c.Context(), node: node, out: c.OutOrStdout(), began: time.Now(), lastProgress: time.Now()}
 }
 
 // call sends TROUPE IMPORT with the given arguments.
 func (r *importRun) call(args ...string) (st upstream.Status, err error) {
-	text, err := r.node.call(append([]string{"TROUPE", "IMPORT"}, args...)...)
+	text, err := r.node.Call(append([]string{"TROUPE", "IMPORT"}, args...)...)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &st)
 	}
@@ -125,7 +126,7 @@ func (r *importRun) call(args ...string) (st upstream.Status, err error) {
 
 func (r *importRun) printf(format string, args ...any) {
 	r.clearProgress()
-	fmt.Fprintln(r.out, wrapForTerminal(fmt.Sprintf(format, args...), r.out))
+	fmt.Fprintln(r.out, cli.WrapForTerminal(fmt.Sprintf(format, args...), r.out))
 }
 
 // progress shows a progress line. On a terminal, each line replaces the previous line. Other outputs receive at most
@@ -176,15 +177,15 @@ func (r *importRun) await(describe func(*upstream.Status) string) (upstream.Stat
 }
 
 // confirmReplace asks for confirmation if the import would delete existing keys. advice is added to the warning.
-func (r *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation, advice string) error {
-	text, err := r.node.call("INFO", "keyspace", "cluster")
+func (r *importRun) confirmReplace(c *cobra.Command, confirmer *cli.Confirmation, advice string) error {
+	text, err := r.node.Call("INFO", "keyspace", "cluster")
 	switch {
 	case err != nil:
 		return err
 	case strings.Contains(text, ":keys="):
-		return confirmer.confirm(c, "The cluster is not empty. The import will delete all of its keys."+advice)
+		return confirmer.Confirm(c, "The cluster is not empty. The import will delete all of its keys."+advice)
 	case strings.Contains(text, "cluster_enabled:1"): // in cluster mode, INFO counts only this node's keys
-		return confirmer.confirm(c, "The import will delete any keys on the other nodes of the cluster."+advice)
+		return confirmer.Confirm(c, "The import will delete any keys on the other nodes of the cluster."+advice)
 	}
 	return nil
 }
@@ -203,7 +204,7 @@ func (r *importRun) fromServer(source string, confirm func() error) error {
 	}
 	if s.Version != "" {
 		r.printf("%s is %s: %s keys in %s MB.",
-			s.Address, description, formatCount(s.Keys), formatCount(s.Memory>>20+1))
+			s.Address, description, cli.FormatCount(s.Keys), cli.FormatCount(s.Memory>>20+1))
 	}
 	if len(s.UnsupportedCommands) > 0 {
 		r.printf("Its clients have used commands that Troupe does not support: %s.",
@@ -238,13 +239,13 @@ func (r *importRun) fromServer(source string, confirm func() error) error {
 	if err == nil && st.Source.WithoutPSYNC {
 		r.printf("The source refuses PSYNC, so %s keys were copied with SCAN and DUMP, in %.1f s. The cluster now "+
 			"follows the source's keyspace notifications and serves reads. Comparing all keys, to measure how long "+
-			"the switch will take.", formatCount(st.Keys), time.Since(r.began).Seconds())
+			"the switch will take.", cli.FormatCount(st.Keys), time.Since(r.began).Seconds())
 		return r.check()
 	}
 	if err == nil {
 		r.printWarnings(&st)
 		r.printf("Copied %s keys in %.1f s. The cluster now replicates every change and serves reads.",
-			formatCount(st.Keys), time.Since(r.began).Seconds())
+			cli.FormatCount(st.Keys), time.Since(r.began).Seconds())
 		r.printf("Next: run `troupe import check` to compare the data, then `troupe import switch` to move writes to " +
 			"the cluster.")
 	}
@@ -280,7 +281,7 @@ func timeLeft(began time.Time, done, total int64) string {
 	if done == 0 || done >= total || time.Since(began) < time.Second {
 		return ""
 	}
-	return " About " + formatDuration(time.Duration(float64(time.Since(began))*float64(total-done)/float64(done))) +
+	return " About " + cli.FormatDuration(time.Duration(float64(time.Since(began))*float64(total-done)/float64(done))) +
 		" left."
 }
 
@@ -300,23 +301,23 @@ func describeImport(st *upstream.Status) string {
 			"import stop`",
 			from, st.Problem)
 	case st.Phase == upstream.Connecting && st.Verified > 0:
-		return fmt.Sprintf("Receiving and verifying the snapshot from %s: %s keys.", from, formatCount(st.Verified))
+		return fmt.Sprintf("Receiving and verifying the snapshot from %s: %s keys.", from, cli.FormatCount(st.Verified))
 	case st.Phase == upstream.Connecting && st.Scanned > 0:
 		return fmt.Sprintf("Reading %s with SCAN and DUMP: %s of %s keys.",
-			from, formatCount(st.Scanned), formatCount(max(st.Source.Keys, st.Scanned)))
+			from, cli.FormatCount(st.Scanned), cli.FormatCount(max(st.Source.Keys, st.Scanned)))
 	case st.Phase == upstream.Connecting && st.Problem != "":
 		return "Retrying: " + st.Problem
 	case st.Phase == upstream.Connecting:
 		return "Waiting for the snapshot from " + from + "."
 	case st.Phase == upstream.Following && st.Source.WithoutPSYNC:
 		return fmt.Sprintf("Following the keyspace notifications of %s: %s keys copied, and %s again after a change.",
-			from, formatCount(st.Keys), formatCount(st.Applied))
+			from, cli.FormatCount(st.Keys), cli.FormatCount(st.Applied))
 	case st.Phase == upstream.Following:
 		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands applied.",
-			from, formatCount(st.LagBytes), formatCount(st.Keys), formatCount(st.Applied))
+			from, cli.FormatCount(st.LagBytes), cli.FormatCount(st.Keys), cli.FormatCount(st.Applied))
 	}
 	return fmt.Sprintf("Copying from %s: %s of %s keys.",
-		from, formatCount(st.Keys), formatCount(max(st.Source.Keys, st.Keys)))
+		from, cli.FormatCount(st.Keys), cli.FormatCount(max(st.Source.Keys, st.Keys)))
 }
 
 func (r *importRun) status() error {
@@ -350,7 +351,7 @@ func (r *importRun) printNextWithoutPSYNC(st *upstream.Status) {
 
 // checkDuration returns the duration of the last complete check, rounded up to seconds.
 func checkDuration(st *upstream.Status) string {
-	return formatDuration(time.Duration(math.Ceil(st.CheckSeconds)) * time.Second)
+	return cli.FormatDuration(time.Duration(math.Ceil(st.CheckSeconds)) * time.Second)
 }
 
 // replayAdvice names the commands that Redis replicates verbatim and whose result can differ in Troupe. The migration
@@ -391,8 +392,8 @@ func (r *importRun) compare(action string) (upstream.Status, error) {
 		case st.Check.Keys == 0:
 			return "Starting the comparison."
 		}
-		return fmt.Sprintf("Compared %s keys of the source, and %s of the cluster.", formatCount(st.Check.Keys),
-			formatCount(st.Check.ClusterKeys))
+		return fmt.Sprintf("Compared %s keys of the source, and %s of the cluster.", cli.FormatCount(st.Check.Keys),
+			cli.FormatCount(st.Check.ClusterKeys))
 	})
 	advice := replayAdvice
 	if st.Source.WithoutPSYNC {
@@ -407,12 +408,12 @@ func (r *importRun) compare(action string) (upstream.Status, error) {
 		return st, errors.New("the check could not finish: " + c.Problem)
 	case c.Partial:
 		return st, fmt.Errorf("the check stopped after %s differing keys; do not switch, and run the import again:\n  "+
-			"%s\n%s", formatCount(c.Differences), strings.Join(c.Examples, "\n  "), advice)
+			"%s\n%s", cli.FormatCount(c.Differences), strings.Join(c.Examples, "\n  "), advice)
 	case c.Differences > 0:
 		return st, fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s\n%s",
-			formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "), advice)
+			cli.FormatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "), advice)
 	case c.Copied > 0:
-		r.printf("Keys that were out of date, and have been copied again or deleted: %s.", formatCount(c.Copied))
+		r.printf("Keys that were out of date, and have been copied again or deleted: %s.", cli.FormatCount(c.Copied))
 	}
 	r.printPassedCheck(st.Check)
 	return st, nil
@@ -420,11 +421,11 @@ func (r *importRun) compare(action string) (upstream.Status, error) {
 
 func (r *importRun) printPassedCheck(c *upstream.Check) {
 	if c.Tolerated == 0 {
-		r.printf("All %s keys are equal, including values and expiries.", formatCount(c.Keys))
+		r.printf("All %s keys are equal, including values and expiries.", cli.FormatCount(c.Keys))
 		return
 	}
 	r.printf("Warning: the estimates in %s of %s keys differ, which does not prevent the switch:\n  %s",
-		formatCount(c.Tolerated), formatCount(c.Keys), strings.Join(c.ToleratedExamples, "\n  "))
+		cli.FormatCount(c.Tolerated), cli.FormatCount(c.Keys), strings.Join(c.ToleratedExamples, "\n  "))
 	r.printf("All other keys are equal, including values and expiries.")
 }
 

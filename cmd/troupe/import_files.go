@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/suggest"
@@ -29,7 +30,7 @@ func (r *importRun) fromFiles(paths []string, confirm func() error) error {
 	if err != nil {
 		return err
 	}
-	r.printf("Imported %s in %.1f s.", formatKeys(st.Keys), time.Since(r.began).Seconds())
+	r.printf("Imported %s in %.1f s.", cli.FormatKeys(st.Keys), time.Since(r.began).Seconds())
 	return nil
 }
 
@@ -86,7 +87,7 @@ func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 			return st, err
 		}
 		if sent += int64(n); n == 0 {
-			r.progress("Loaded " + formatKeys(st.Keys) + ".")
+			r.progress("Loaded " + cli.FormatKeys(st.Keys) + ".")
 			continue
 		}
 		r.progress(fmt.Sprintf("Sent and verified %d%%.%s", 100*sent/max(size, sent), timeLeft(r.began, sent, size)))
@@ -154,7 +155,7 @@ func isManifest(path string) bool { return filepath.Ext(path) == ".manifest" }
 
 // directoryError explains what to pass instead of a directory.
 func directoryError(dir string) error {
-	if pathExists(filepath.Join(dir, "troupe-archive")) {
+	if cli.PathExists(filepath.Join(dir, "troupe-archive")) {
 		return fmt.Errorf("%s is the archive of a continuous backup; to load its newest point, run `troupe restore %s`",
 			dir, suggest.Quote(dir))
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -96,7 +97,7 @@ func (t *joinTemplate) credentialOptions(sameAddress bool) (options []string) {
 	clusterTLS := strings.EqualFold(t.values["tls-cluster"], "yes")
 	add := func(flag, path, placeholder string) {
 		if sameAddress && path != "" {
-			placeholder = absPath(path)
+			placeholder = cli.AbsPath(path)
 		}
 		options = append(options, flag, placeholder)
 	}

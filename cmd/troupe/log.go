@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 // openLog sets up the node's logger. If there is a log file, messages printed for the user are copied to it. With the
@@ -46,7 +47,7 @@ func openLog(cmd *cobra.Command, cfg *server.Config, child bool) error {
 			handler = slog.NewMultiHandler(handler, system)
 		}
 	}
-	cfg.Logger = slog.New(newQueuedHandler(handler))
+	cfg.Logger = slog.New(cli.NewQueuedHandler(handler))
 	return nil
 }
 

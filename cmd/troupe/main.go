@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/version"
 )
 
@@ -18,13 +19,13 @@ func main() {
 	hideSecretArgs(os.Args)
 	// A node that is handing off its data must survive a closed output pipe, as when Ctrl-C also kills tee.
 	signal.Ignore(syscall.SIGPIPE)
-	ctx, stop := signal.NotifyContext(context.Background(), shutdownSignals()...)
+	ctx, stop := signal.NotifyContext(context.Background(), cli.ShutdownSignals()...)
 	defer stop()
 	cmd := rootCommand()
 	cmd.SetOut(terminal.NewScreen(os.Stdout))
 	cmd.SetErr(terminal.NewScreen(os.Stderr))
 	if err := cmd.ExecuteContext(ctx); err != nil {
-		var code exitCode
+		var code cli.ExitCode
 		if errors.As(err, &code) {
 			os.Exit(int(code))
 		}
@@ -33,8 +34,8 @@ func main() {
 		}
 		if !errors.Is(err, context.Canceled) {
 			out := cmd.ErrOrStderr()
-			message := hideURLCredentials(formatError(err), append(os.Environ(), os.Args...))
-			fmt.Fprint(out, wrapForTerminal(message, out))
+			message := hideURLCredentials(cli.FormatError(err), append(os.Environ(), os.Args...))
+			fmt.Fprint(out, cli.WrapForTerminal(message, out))
 		}
 		os.Exit(1)
 	}
@@ -57,7 +58,7 @@ func rootCommand() *cobra.Command {
 		Use:           "troupe",
 		Short:         "A distributed, Redis-compatible data store",
 		Version:       version.Line(),
-		Args:          optionalConfigFile,
+		Args:          cli.OptionalConfigFile,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE:          node.RunE,
@@ -72,15 +73,15 @@ func rootCommand() *cobra.Command {
 		repairCommand(),
 		certCommand(), benchCommand(), versionCommand(),
 	)
-	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return resolveFlags(c) }
+	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return cli.ResolveFlags(c) }
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.SetVersionTemplate("{{.Version}}\n")
-	cmd.SetUsageFunc(showUsage)
-	cmd.SetHelpFunc(showHelp)
+	cmd.SetUsageFunc(cli.ShowUsage)
+	cmd.SetHelpFunc(cli.ShowHelp)
 	cmd.SetHelpCommand(helpCommand())
-	reserveHostShorthand(cmd)
-	installUsageErrors(cmd)
-	completeSuggestions(cmd)
+	cli.ReserveHostShorthand(cmd)
+	cli.InstallUsageErrors(cmd)
+	cli.CompleteSuggestions(cmd)
 	return cmd
 }
 
@@ -96,7 +97,7 @@ func helpCommand() *cobra.Command {
 				return err
 			}
 			if len(rest) > 0 {
-				return argsError(topic, rest)
+				return cli.ArgsError(topic, rest)
 			}
 			return topic.Help()
 		},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/reaper"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/shard/storage/objectstore/s3test"
 )
 
@@ -29,11 +30,11 @@ func TestMain(m *testing.M) {
 	}
 	reaper.Start()
 	s3test.Isolate()
-	os.Setenv(envName("save"), `""`) // applies to all nodes in these tests, including child processes
+	os.Setenv(cli.EnvName("save"), `""`) // applies to all nodes in these tests, including child processes
 	// Use free ports, because a port derived from a random client port could be in use by another test.
-	os.Setenv(envName("cluster-mode-port"), "0")
-	os.Setenv(envName("console-port"), "0")
-	os.Setenv(envName("io-threads"), "1") // The default, and so the number of shards, depends on the machine.
+	os.Setenv(cli.EnvName("cluster-mode-port"), "0")
+	os.Setenv(cli.EnvName("console-port"), "0")
+	os.Setenv(cli.EnvName("io-threads"), "1") // The default, and so the number of shards, depends on the machine.
 	home, err := useTemporaryHome()
 	if err != nil {
 		panic(err)

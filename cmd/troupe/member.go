@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway"
 )
 
@@ -60,7 +61,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 		"vote without storing keys\nwith a witness on a third machine, a two-node cluster survives the loss of "+
 			"either node. A witness uses about 15 MB and forwards client commands like any other node")
 	f.BoolVar(&m.Isolated, "isolated", false, "run as a cluster of one node, which opens no ports for other nodes")
-	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "bootstrap-from", "name", "zone", "dir",
+	cli.SetSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "bootstrap-from", "name", "zone", "dir",
 		"allow-ephemeral", "shards", "key-patterns", "replication-factor", "witness", "isolated")
 
 	f.StringVar(&m.Host, "advertise", "", "`address` at which this node is reachable\n"+
@@ -68,7 +69,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` for gossip, UDP and TCP (default: --port + 1567, so 7946)")
 	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` for control messages (default: --port + 2230, so 8609)")
 	f.IntVar(&m.PeerPort, "peer-port", 0, "`port` for data between nodes (default: --port + 2350, so 8729)")
-	setSection(f, "Node-to-node addresses", "advertise", "gossip-port", "actor-port", "peer-port")
+	cli.SetSection(f, "Node-to-node addresses", "advertise", "gossip-port", "actor-port", "peer-port")
 
 	f.StringVar(&m.secretFile, "cluster-secret-file", "",
 		"`file` with the secret shared by all nodes of the cluster\n"+
@@ -77,7 +78,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 			"it changes, and holds a second secret on a second line during a rotation")
 	f.StringVar(&m.secret, "cluster-secret", "", "cluster `secret`, instead of a file; at least 16 characters, "+
 		"such as the output of openssl rand -base64 32")
-	setSection(f, "Node-to-node authentication", "cluster-secret-file", "cluster-secret")
+	cli.SetSection(f, "Node-to-node authentication", "cluster-secret-file", "cluster-secret")
 
 	f.StringVar(&m.cert, "tls-cert", "",
 		"PEM `file` with this node's certificate; it must cover --advertise and, if that is a name, its IP address")
@@ -89,7 +90,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&m.insecure, "insecure", false,
 		"do not encrypt traffic between nodes\nnodes still authenticate with the cluster secret. Use it only on a "+
 			"network where the traffic cannot be read or modified")
-	setSection(f, "Node-to-node TLS", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
+	cli.SetSection(f, "Node-to-node TLS", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
 }
 
 var errTLSRequired = errors.New("nodes that communicate over a network need --tls-cert, --tls-key and --tls-ca, or " +
@@ -100,7 +101,7 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	if cmd.Flags().Changed("shards") && m.shards == 0 {
 		return fmt.Errorf("--shards 0: must be between 1 and %d", topology.MaxShards)
 	}
-	cfg.Shards, cfg.Progress = m.shards, startupReporter(cmd.OutOrStdout(), time.Now)
+	cfg.Shards, cfg.Progress = m.shards, cli.StartupReporter(cmd.OutOrStdout(), time.Now)
 	patterns, err := topology.NewKeyPatterns(strings.Fields(m.keyPatterns)...)
 	if err != nil {
 		return fmt.Errorf("--key-patterns: %w", err)

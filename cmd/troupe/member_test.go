@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 // Invalid flags and combinations are rejected with a specific message.
@@ -61,15 +62,15 @@ func TestClusterFlagsFromEnvironment(t *testing.T) {
 	for _, flag := range []string{
 		"cluster", "name", "zone", "dir", "advertise", "cluster-secret", "tls-cert", "tls-key", "tls-ca",
 	} {
-		t.Setenv(envName(flag), "x-"+flag)
+		t.Setenv(cli.EnvName(flag), "x-"+flag)
 	}
 	t.Setenv("TROUPE_JOIN", "a:1,b")
 	for _, flag := range []string{"bootstrap-expect", "shards", "gossip-port", "actor-port", "peer-port"} {
-		t.Setenv(envName(flag), "77")
+		t.Setenv(cli.EnvName(flag), "77")
 	}
 	t.Setenv("TROUPE_ISOLATED", "true")
 	t.Setenv("TROUPE_INSECURE", "true")
-	if err := resolveFlags(cmd); err != nil {
+	if err := cli.ResolveFlags(cmd); err != nil {
 		t.Fatal(err)
 	}
 	if got := cmd.Flags().Lookup("join").Value.String(); got != "[a:1,b]" {

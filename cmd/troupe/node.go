@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/commands/info"
@@ -54,7 +55,7 @@ func nodeCommand() *cobra.Command {
 	cfg.Settings = map[string]string{}
 	n := &nodeOptions{cfg: &cfg, appendOnly: true}
 	cmd := &cobra.Command{
-		Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: optionalConfigFile, RunE: n.run,
+		Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: cli.OptionalConfigFile, RunE: n.run,
 	}
 	n.addFlags(cmd.Flags())
 	return cmd
@@ -68,7 +69,7 @@ func (n *nodeOptions) addFlags(f *pflag.FlagSet) {
 		"takes the next free port. The other ports default to fixed offsets from --port")
 	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for cluster-mode (Redis Cluster) clients "+
 		"(default: --port + 1200, so 7579)\n0 picks a free port, which the node prints at startup")
-	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "also put --port in cluster mode (`yes|no`)")
+	f.Var((*cli.YesNo)(&cfg.ClusterEnabled), "cluster-enabled", "also put --port in cluster mode (`yes|no`)")
 	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nseparate several with commas or spaces. "+
 		"0.0.0.0 means all interfaces, and a leading - marks an address as optional")
 	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must send with AUTH")
@@ -91,15 +92,15 @@ func (n *nodeOptions) addFlags(f *pflag.FlagSet) {
 		"`port` for the web console, /metrics, /health and /ready\nthe default is --port + 2742; 0 disables it")
 	f.StringVar(&n.level, "log-level", "warn",
 		"log `level`: debug, info or warn\nlogs go to standard error. CONFIG SET loglevel changes the level")
-	setSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients",
+	cli.SetSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients",
 		"enable-debug-command")
-	setSection(f, "Monitoring", "console-port", "log-level")
+	cli.SetSection(f, "Monitoring", "console-port", "log-level")
 	f.Var(&n.appendOnly, "appendonly", "log every change to disk (`yes|no`)\n"+
 		"with --dir, the log is on unless both --appendonly no and --save \"\" are set. Without --dir, it is off "+
 		"unless this flag is set to yes, which uses the working directory")
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "",
 		"fsync `policy` for the log: always, everysec or no (default: everysec)")
-	setSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
+	cli.SetSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
 	addSettings(f, cfg, "Clients", "unixsocket",
 		"`path` of a Unix socket for clients\nwith --port 0, clients can connect only through the socket",
 		"unixsocketperm", "permissions of the socket as an octal `mode`, such as 770 (default: from the umask)")
@@ -262,7 +263,7 @@ const forceShutdownDelay = time.Second
 // exits, because all of its nodes stop together.
 func waitForShutdown(ctx context.Context, node *server.Node) {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, shutdownSignals()...)
+	signal.Notify(signals, cli.ShutdownSignals()...)
 	defer signal.Stop(signals)
 	shutdown := func(now, interrupt bool) {
 		notifySystemd("STOPPING=1")
@@ -316,18 +317,18 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 			bold(node.Server.Ports.ConsoleScheme()+net.JoinHostPort(consoleHost, strconv.Itoa(consoleAddr.Port))))
 	}
 	if l.Port != 0 {
-		fmt.Fprintf(w, "  Bench:    %s\n", bold(withProgramName(target.Troupe("bench --peer"))))
+		fmt.Fprintf(w, "  Bench:    %s\n", bold(cli.WithProgramName(target.Troupe("bench --peer"))))
 	}
 	if membership := node.DescribeCluster(); membership != "" {
 		fmt.Fprintf(w, "  Cluster:  %s\n", membership)
-		fmt.Fprintf(w, "            %s\n", bold(withProgramName(target.Troupe("cluster status"))))
+		fmt.Fprintf(w, "            %s\n", bold(cli.WithProgramName(target.Troupe("cluster status"))))
 		if warning := node.QuorumWarning(); warning != "" {
-			fmt.Fprintf(w, "  %s\n", wrapForTerminal(warning, w))
+			fmt.Fprintf(w, "  %s\n", cli.WrapForTerminal(warning, w))
 		}
 	}
 	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg))
 	if warning := node.PersistenceWarning(); warning != "" {
-		fmt.Fprintf(w, "  %s\n", wrapForTerminal(warning, w))
+		fmt.Fprintf(w, "  %s\n", cli.WrapForTerminal(warning, w))
 	}
 	limits := node.Server.Admission.Limits()
 	if limits.ProtectedMode && limits.Users.NoAuthRequired() && l.Remote && !requiresClientCert {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/config"
 )
 
@@ -49,12 +50,12 @@ func TestConfigurationReference(t *testing.T) {
 func flagReference(cmd *cobra.Command) string {
 	var b strings.Builder
 	b.WriteString("\n## Flags\n\nDefaults are in parentheses, as in `troupe node --help`.\n")
-	for _, group := range flagGroups(cmd) {
-		fmt.Fprintf(&b, "\n### %s\n\n| Flag | Description |\n|---|---|\n", group.name)
-		for _, f := range group.flags {
+	for _, group := range cli.FlagGroups(cmd) {
+		fmt.Fprintf(&b, "\n### %s\n\n| Flag | Description |\n|---|---|\n", group.Name)
+		for _, f := range group.Flags {
 			placeholder, usage := pflag.UnquoteUsage(f)
 			name := strings.TrimSpace("--" + f.Name + " " + placeholder)
-			b.WriteString(tableRow(codeSpan(name), strings.ReplaceAll(usage, "\n", "; ")+defaultSuffix(f)))
+			b.WriteString(tableRow(codeSpan(name), strings.ReplaceAll(usage, "\n", "; ")+cli.DefaultSuffix(f)))
 		}
 	}
 	return b.String()

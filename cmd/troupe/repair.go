@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -14,7 +15,7 @@ const repairWarning = "A repair permanently discards the acknowledged writes in 
 	"replica still has them, and no alert reports the loss.\n" + lifecycle.UseReplicaAdvice
 
 func repairCommand() *cobra.Command {
-	var confirmer confirmation
+	var confirmer cli.Confirmation
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "repair",
@@ -28,7 +29,7 @@ func repairCommand() *cobra.Command {
 			if dir == "" {
 				return errors.New("--dir is required; set it to the node's data directory")
 			}
-			if err := requireLocalPath(dir); err != nil {
+			if err := cli.RequireLocalPath(dir); err != nil {
 				return fmt.Errorf("--dir: %w", err)
 			}
 			found, err := lifecycle.Repair(vfs.OS{}, dir, true)
@@ -43,7 +44,7 @@ func repairCommand() *cobra.Command {
 			for _, d := range found {
 				fmt.Fprintf(&report, "%s is corrupt: %s.\n", d.File, d.Description)
 			}
-			if err := confirmer.confirm(c, report.String()+repairWarning); err != nil {
+			if err := confirmer.Confirm(c, report.String()+repairWarning); err != nil {
 				return err
 			}
 			if _, err := lifecycle.Repair(vfs.OS{}, dir, false); err != nil {
@@ -55,6 +56,6 @@ func repairCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "", "the node's data `directory`")
-	confirmer.addFlag(cmd)
+	confirmer.AddFlag(cmd)
 	return cmd
 }

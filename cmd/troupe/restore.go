@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -38,8 +39,8 @@ type restoreRun struct {
 }
 
 func restoreCommand() *cobra.Command {
-	node, r := &nodeClient{}, &restoreRun{}
-	var confirmer confirmation
+	node, r := &cli.NodeClient{}, &restoreRun{}
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "restore URL|FILE",
 		Short: "Restore a continuous backup to a point in time, or restore an RDB file",
@@ -54,9 +55,9 @@ func restoreCommand() *cobra.Command {
 			"  troupe restore /mnt/backups --at 15m --to before.rdb\n  troupe restore dump.rdb",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
+			defer node.Close()
 			r.importRun = newImportRun(c, node)
-			r.confirm = func(warning string) error { return confirmer.confirm(c, warning) }
+			r.confirm = func(warning string) error { return confirmer.Confirm(c, warning) }
 			return r.run(args[0])
 		},
 	}
@@ -73,8 +74,8 @@ func restoreCommand() *cobra.Command {
 		"those that depend on the cluster's size or network")
 	r.merge.add(cmd)
 	r.memoryLimit.addFlag(cmd)
-	confirmer.addFlag(cmd)
-	node.addFlags(f)
+	confirmer.AddFlag(cmd)
+	node.AddFlags(f)
 	return cmd
 }
 
@@ -85,7 +86,7 @@ func (r *restoreRun) run(source string) error {
 	case r.to != "" && (r.replace || r.merge.given() || r.users || r.settings):
 		return errors.New("--to changes no cluster, so it cannot be combined with --replace, --merge, --overwrite, " +
 			"--slots, --users or --settings")
-	case isArchiveURL(source) || requireLocalPath(source) != nil:
+	case isArchiveURL(source) || cli.RequireLocalPath(source) != nil:
 		return r.fromArchive(source)
 	}
 	if _, err := os.Stat(source); err != nil {
@@ -126,7 +127,7 @@ func (r *restoreRun) fromArchive(url string) error {
 	if err := errors.Join(err, file.Close()); err != nil {
 		return fmt.Errorf("%w\nThe cluster's data is unchanged", printable(err))
 	}
-	r.printf("The point has %s, and is intact.", formatKeys(contents.Keys))
+	r.printf("The point has %s, and is intact.", cli.FormatKeys(contents.Keys))
 	return printable(r.apply(contents.State, file.Name())) // The node's errors can quote keys and functions.
 }
 
@@ -174,11 +175,11 @@ func (r *restoreRun) describeChoice(h *restore.History, m *archive.Manifest) str
 	early := r.at.Sub(m.Time)
 	switch {
 	case r.at.IsZero():
-		return "which is the newest and " + formatDuration(time.Since(m.Time)) + " old"
+		return "which is the newest and " + cli.FormatDuration(time.Since(m.Time)) + " old"
 	case early < time.Millisecond:
 		return "which is exactly the requested time"
 	}
-	distance := formatDuration(early)
+	distance := cli.FormatDuration(early)
 	if early < time.Second {
 		distance = fmt.Sprintf("%d ms", early.Milliseconds())
 	}
@@ -207,12 +208,12 @@ func (r *restoreRun) writePoint(
 
 func (r *restoreRun) toFile(h *restore.History, m *archive.Manifest) error {
 	var contents restore.Contents
-	err := replaceFile(r.to, func(file *os.File) (err error) {
+	err := cli.ReplaceFile(r.to, func(file *os.File) (err error) {
 		contents, err = r.writePoint(h, m, file, filepath.Dir(r.to))
 		return err
 	})
 	if err == nil {
-		r.printf("Saved %s to %s in %s.", formatKeys(contents.Keys), r.to, formatDuration(time.Since(r.began)))
+		r.printf("Saved %s to %s in %s.", cli.FormatKeys(contents.Keys), r.to, cli.FormatDuration(time.Since(r.began)))
 	}
 	return err
 }
@@ -253,12 +254,12 @@ func (r *restoreRun) requireEmpty() error {
 }
 
 // hasKeys reports whether any node may hold keys.
-func hasKeys(node *nodeClient) (bool, error) {
-	text, err := node.call("INFO", "keyspace", "cluster")
+func hasKeys(node *cli.NodeClient) (bool, error) {
+	text, err := node.Call("INFO", "keyspace", "cluster")
 	if found := strings.Contains(text, ":keys="); found || !strings.Contains(text, "cluster_enabled:1") {
 		return found, err
 	}
-	st, err := node.status() // on a cluster-mode port, INFO counts only the node's own keys
+	st, err := node.Status() // on a cluster-mode port, INFO counts only the node's own keys
 	return err == nil && len(st.Nodes) > 1 && totalKeys(st) != 0, err
 }
 
@@ -269,11 +270,11 @@ func (r *restoreRun) addKeyPatterns(state *archive.State) {
 	if err != nil {
 		r.printf("WARNING: the point's key patterns were not restored: %s.", restore.Printable(err.Error()))
 	}
-	r.node.extraReplyTime = keyPatternSearchTime
-	defer func() { r.node.extraReplyTime = 0 }()
+	r.node.ExtraReplyTime = cli.KeyPatternSearchTime
+	defer func() { r.node.ExtraReplyTime = 0 }()
 	for _, pattern := range patterns.Active() {
 		name := restore.Printable(suggest.Quote(pattern.String()))
-		if _, err := r.node.call("TROUPE", "KEY-PATTERN", "ADD", pattern.String()); err != nil {
+		if _, err := r.node.Call("TROUPE", "KEY-PATTERN", "ADD", pattern.String()); err != nil {
 			r.printf("WARNING: key pattern %s was not restored: %s.", name, printable(err))
 		} else {
 			r.printf("Key pattern %s is active.", name)
@@ -302,7 +303,7 @@ func (r *restoreRun) load(path string) error {
 			"--merge instead to add as many missing keys as fit", err)
 	}
 	if err == nil {
-		r.printf("Restored %s in %s.", formatKeys(st.Keys), formatDuration(time.Since(began)))
+		r.printf("Restored %s in %s.", cli.FormatKeys(st.Keys), cli.FormatDuration(time.Since(began)))
 	}
 	if err == nil && r.replace && backup != nil && !st.UndoPoint.IsZero() {
 		r.printUndo(backup.URL, st.UndoPoint)
@@ -312,7 +313,7 @@ func (r *restoreRun) load(path string) error {
 
 // clusterBackup returns the state of the cluster's own backups, or nil if they are off or the status cannot be read.
 func (r *restoreRun) clusterBackup() *stats.Backup {
-	if st, err := r.node.status(); err == nil {
+	if st, err := r.node.Status(); err == nil {
 		return st.Backup
 	}
 	return nil
@@ -329,7 +330,7 @@ const maxUndoLoss = 15 * time.Second
 
 // undoWarning returns a sentence that says why the restore could not be undone completely, or "".
 func (r *restoreRun) undoWarning() string {
-	st, err := r.node.status()
+	st, err := r.node.Status()
 	if err != nil {
 		return fmt.Sprintf(" It is unknown whether this can be undone, because the cluster's status cannot be read "+
 			"(%v).", err)
@@ -341,7 +342,7 @@ func (r *restoreRun) undoWarning() string {
 		return " This cannot be undone, because the cluster has no restore point of its own."
 	case b.State != stats.BackupRunning || !r.replace && b.AgeMillis > maxUndoLoss.Milliseconds():
 		return fmt.Sprintf(" The cluster's newest restore point is %s old, so undoing this would lose the writes of "+
-			"that period.", formatDuration(time.Duration(b.AgeMillis)*time.Millisecond))
+			"that period.", cli.FormatDuration(time.Duration(b.AgeMillis)*time.Millisecond))
 	}
 	return ""
 }

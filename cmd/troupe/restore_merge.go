@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
@@ -96,7 +97,7 @@ func (r *importRun) mergeFile(path string, flags mergeFlags) error {
 
 // readSettings fetches the cluster's key patterns and its limit on the size of an argument.
 func (m *mergeRun) readSettings() error {
-	v, err := m.node.query("TROUPE", "KEY-PATTERN", "LIST")
+	v, err := m.node.Query("TROUPE", "KEY-PATTERN", "LIST")
 	if err != nil {
 		return err
 	}
@@ -109,7 +110,7 @@ func (m *mergeRun) readSettings() error {
 	}
 	m.maxPayload = resp.DefaultLimits().MaxBulk
 	// A user who may not run CONFIG GET can still merge values within the default limit.
-	if v, err := m.node.query("CONFIG", "GET", "proto-max-bulk-len"); err == nil && len(v.Elems) == 2 {
+	if v, err := m.node.Query("CONFIG", "GET", "proto-max-bulk-len"); err == nil && len(v.Elems) == 2 {
 		m.maxPayload, err = strconv.ParseInt(string(v.Elems[1].Text), 10, 64)
 		return err
 	}
@@ -145,7 +146,7 @@ func (m *mergeRun) verify(_ io.ReaderAt, record *rdb.Record) error {
 			"client-query-buffer-limit above %d", client.Quote(record.Key), record.PayloadSize())
 	}
 	if m.total++; m.total%verifyProgressKeys == 0 {
-		m.progress("Verified " + formatKeys(m.total) + ".")
+		m.progress("Verified " + cli.FormatKeys(m.total) + ".")
 	}
 	return nil
 }
@@ -164,7 +165,7 @@ func (m *mergeRun) load(path string) error {
 		if m.overwrite {
 			args = []string{"FUNCTION", "LOAD", "REPLACE", code}
 		}
-		if _, err := m.node.call(args...); err == nil {
+		if _, err := m.node.Call(args...); err == nil {
 			m.libraries++
 		} else if strings.HasPrefix(err.Error(), "OOM ") {
 			return fmt.Errorf("cannot load a function library of %s: %w", path, errClusterFull)
@@ -181,7 +182,7 @@ func (m *mergeRun) restore(file io.ReaderAt, record *rdb.Record) error {
 		if err := m.flush(); err != nil {
 			return err
 		}
-		if _, err := m.node.call("SELECT", strconv.Itoa(record.DB)); err != nil {
+		if _, err := m.node.Call("SELECT", strconv.Itoa(record.DB)); err != nil {
 			return err
 		}
 		m.db = record.DB
@@ -204,16 +205,16 @@ func (m *mergeRun) restore(file io.ReaderAt, record *rdb.Record) error {
 
 // flush sends the batch and reads its replies.
 func (m *mergeRun) flush() error {
-	conn := m.node.conn
+	conn := m.node.Conn
 	defer context.AfterFunc(m.ctx, func() { _ = conn.Close() })()
 	sendErr := conn.SendRaw(m.batch) // After a failure, the node may still have replied with the reason.
 
 	var refused []string
 	for _, key := range m.pending {
-		switch v, err := conn.Read(replyTimeout); {
+		switch v, err := conn.Read(cli.ReplyTimeout); {
 		case err != nil:
 			return cmp.Or(context.Cause(m.ctx),
-				fmt.Errorf("the connection to the node at %s failed: %w", m.node.addr(), cmp.Or(sendErr, err)))
+				fmt.Errorf("the connection to the node at %s failed: %w", m.node.Addr(), cmp.Or(sendErr, err)))
 		case v.Kind != client.Error:
 			m.written++
 		case strings.HasPrefix(string(v.Text), "BUSYKEY "):
@@ -222,7 +223,7 @@ func (m *mergeRun) flush() error {
 			refused = append(refused, key)
 		default:
 			return fmt.Errorf("cannot restore the key %s: %w",
-				client.Quote([]byte(key)), m.node.explainError(string(v.Text)))
+				client.Quote([]byte(key)), m.node.ExplainError(string(v.Text)))
 		}
 	}
 	if err := m.keepExisting(refused); err != nil {
@@ -230,7 +231,7 @@ func (m *mergeRun) flush() error {
 	}
 	m.batch, m.pending = m.batch[:0], m.pending[:0]
 	done := m.written + m.kept
-	m.progress(fmt.Sprintf("Merged %s of %s.%s", formatCount(done), formatKeys(m.total),
+	m.progress(fmt.Sprintf("Merged %s of %s.%s", cli.FormatCount(done), cli.FormatKeys(m.total),
 		timeLeft(m.began, done, m.total)))
 	return nil
 }
@@ -245,11 +246,11 @@ func (m *mergeRun) keepExisting(refused []string) error {
 	for _, key := range refused {
 		batch = append(batch, client.Command([]byte("EXISTS"), []byte(key))...)
 	}
-	if err := m.node.conn.SendRaw(batch); err != nil {
+	if err := m.node.Conn.SendRaw(batch); err != nil {
 		return err
 	}
 	for _, key := range refused {
-		v, err := m.node.conn.Read(replyTimeout)
+		v, err := m.node.Conn.Read(cli.ReplyTimeout)
 		if err != nil {
 			return err
 		}
@@ -265,7 +266,7 @@ var evictedKeysField = regexp.MustCompile(`(?m)^evicted_keys:(\d+)`)
 
 // evictedKeys returns the number of keys that the cluster has evicted so far, or control.Unknown if INFO fails.
 func (m *mergeRun) evictedKeys() int64 {
-	text, err := m.node.call("INFO", "stats")
+	text, err := m.node.Call("INFO", "stats")
 	match := evictedKeysField.FindStringSubmatch(text)
 	if err != nil || match == nil {
 		return control.Unknown
@@ -275,9 +276,9 @@ func (m *mergeRun) evictedKeys() int64 {
 }
 
 func (m *mergeRun) printSummary() {
-	text := "Added " + formatKeys(m.written)
+	text := "Added " + cli.FormatKeys(m.written)
 	if m.overwrite {
-		text = "Wrote " + formatKeys(m.written)
+		text = "Wrote " + cli.FormatKeys(m.written)
 	}
 	if m.libraries == 1 {
 		text += " and 1 function library"
@@ -289,11 +290,11 @@ func (m *mergeRun) printSummary() {
 		deleted = "INFO failed, so it is unknown whether the cluster evicted keys to make room."
 	} else if evicted := after - m.evictedBefore; evicted > 0 {
 		deleted = fmt.Sprintf("WARNING: the cluster evicted %s meanwhile, because it has reached maxmemory. They may "+
-			"include keys that it had before.", formatKeys(evicted))
+			"include keys that it had before.", cli.FormatKeys(evicted))
 	}
 	m.printf("%s in %.1f s. %s", text, time.Since(m.began).Seconds(), deleted)
 	if m.kept > 0 {
 		m.printf("%s already existed. Existing keys were not changed. To replace them with the values in the backup, "+
-			"run the command again with --overwrite.", formatKeys(m.kept))
+			"run the command again with --overwrite.", cli.FormatKeys(m.kept))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/suggest"
@@ -39,7 +40,7 @@ func (r *restoreRun) restoreSettings(settings map[string][]byte) error {
 		}
 	}
 	if len(pairs) > 0 {
-		if _, err := r.node.call(append([]string{"CONFIG", "SET"}, pairs...)...); err != nil {
+		if _, err := r.node.Call(append([]string{"CONFIG", "SET"}, pairs...)...); err != nil {
 			return fmt.Errorf("cannot restore the settings: %w\nThe cluster's data is unchanged", err)
 		}
 	}
@@ -79,16 +80,16 @@ func (u archivedUser) accepts(password string) bool {
 // The operator's own user changes last, and only if all others have been restored, because it may lose the permission
 // to continue. It does not change at all if that would revoke the password with which the operator has logged in.
 func (r *restoreRun) restoreUsers(lines [][]byte) error {
-	self, err := r.node.call("ACL", "WHOAMI")
+	self, err := r.node.Call("ACL", "WHOAMI")
 	if err != nil { // The user may be allowed to run only ACL SETUSER.
-		self = cmp.Or(r.node.user, acl.DefaultName)
+		self = cmp.Or(r.node.User, acl.DefaultName)
 	}
 	var users, last []archivedUser
 	for _, line := range lines {
 		switch u := parseUser(line); {
 		case u.name != self:
 			users = append(users, u)
-		case r.node.pass == "" || u.accepts(r.node.pass):
+		case r.node.Pass == "" || u.accepts(r.node.Pass):
 			last = append(last, u)
 		default:
 			r.printf("WARNING: user %s was not restored, because that would revoke the password with which you have "+
@@ -97,7 +98,7 @@ func (r *restoreRun) restoreUsers(lines [][]byte) error {
 	}
 	var restored []string
 	for _, u := range append(users, last...) {
-		if _, err := r.node.call(slices.Concat([]string{"ACL", "SETUSER", u.name, "reset"}, u.rules)...); err != nil {
+		if _, err := r.node.Call(slices.Concat([]string{"ACL", "SETUSER", u.name, "reset"}, u.rules)...); err != nil {
 			return errors.Join(fmt.Errorf("cannot restore user %s: %w", suggest.Quote(u.name), err), errUsersIncomplete)
 		}
 		restored = append(restored, suggest.Quote(u.name))
@@ -109,9 +110,9 @@ func (r *restoreRun) restoreUsers(lines [][]byte) error {
 // countAndList returns a text such as "2 users: app, default". The items may come from an archive.
 func countAndList(items []string, noun string) string {
 	if len(items) == 0 {
-		return plural(0, noun)
+		return cli.Plural(0, noun)
 	}
-	return plural(len(items), noun) + ": " + restore.Printable(strings.Join(items, ", "))
+	return cli.Plural(len(items), noun) + ": " + restore.Printable(strings.Join(items, ", "))
 }
 
 var errUsersIncomplete = errors.New("the keys have been restored, but not all users; correct the cause, and repeat " +

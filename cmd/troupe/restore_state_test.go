@@ -19,7 +19,7 @@ func TestRestoreUsersAndSettings(t *testing.T) {
 	source.expect("OK", "ACL", "SETUSER", "zed", "on", ">zed-secret", "~*", "+@all")
 	source.expect("OK", "ACL", "SETUSER", "default", ">old-secret", "-acl|setuser")
 	source.awaitPoint(dir)
-	list, err := source.conn.query("ACL", "LIST")
+	list, err := source.conn.Query("ACL", "LIST")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
 )
 
@@ -18,21 +19,21 @@ import (
 type testNode struct {
 	t    *testing.T
 	port string
-	conn *nodeClient
+	conn *cli.NodeClient
 }
 
 func newTestNode(t *testing.T, shards int, settings map[string]string) *testNode {
 	port := startTestNode(t, nil, func(cfg *server.Config) { cfg.Shards, cfg.Settings = shards, settings })
-	n := &testNode{t, port, &nodeClient{host: "127.0.0.1"}}
-	n.conn.port, _ = strconv.Atoi(port)
-	t.Cleanup(n.conn.close)
+	n := &testNode{t, port, &cli.NodeClient{Host: "127.0.0.1"}}
+	n.conn.Port, _ = strconv.Atoi(port)
+	t.Cleanup(n.conn.Close)
 	return n
 }
 
 // expect sends a command and checks its reply. The elements of an array are joined by spaces.
 func (n *testNode) expect(want string, args ...string) {
 	n.t.Helper()
-	v, err := n.conn.query(args...)
+	v, err := n.conn.Query(args...)
 	got := string(v.Text)
 	for _, e := range v.Elems {
 		got += string(e.Text) + " "
@@ -205,7 +206,7 @@ func TestRestoreIntoFullCluster(t *testing.T) {
 	expectText(t, "Saved 200 keys", "backup", file, "--port", node.port)
 	node.expect("OK", "CONFIG", "SET", "maxmemory", "10mb", "maxmemory-policy", "noeviction")
 	for began := time.Now(); time.Since(began) < testTimeout; time.Sleep(10 * time.Millisecond) {
-		if _, err := node.conn.call("SET", "probe", "1"); err != nil {
+		if _, err := node.conn.Call("SET", "probe", "1"); err != nil {
 			break
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway"
 )
 
@@ -46,7 +47,7 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 			t.Errorf("ps shows %q", cmdline)
 		}
 	}
-	expectReply(t, nodeClient{host: "127.0.0.1", port: ports[0], pass: "hunter2"}, "PING", "PONG")
+	expectReply(t, cli.NodeClient{Host: "127.0.0.1", Port: ports[0], Pass: "hunter2"}, "PING", "PONG")
 
 	otherFile := filepath.Join(otherHome, ".troupe", "cluster.secret")
 	_, out = startProcess(t, otherHome, nodeFlags+"--port 0 --join 127.0.0.1:%d", ports[1])
@@ -118,7 +119,7 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	_, out := startProcess(t, home, "--cluster ports-%d --port %[1]d --join 127.0.0.1:%d --bootstrap-expect 1",
 		port, port+1567)
 	out.await(t, fmt.Sprintf("http://127.0.0.1:%d", port+2742))
-	expectReply(t, nodeClient{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
+	expectReply(t, cli.NodeClient{Host: "127.0.0.1", Port: port}, "TROUPE STATUS", fmt.Sprintf(
 		`"cluster_mode_port":%d,"console_port":%d,"gossip_port":%d,"actor_port":%d,"peer_port":%d`,
 		port+1200, port+2742, port+1567, port+2230, port+2350))
 
@@ -158,7 +159,7 @@ func TestErrorsHideCredentialsOfS3URLs(t *testing.T) {
 			cmd := exec.Command(os.Args[0], args...)
 			cmd.Env = append(os.Environ(), runAsTroupeEnv+"=1")
 			if len(args) == 1 {
-				cmd.Env = append(cmd.Env, envName("backup-url")+"="+url)
+				cmd.Env = append(cmd.Env, cli.EnvName("backup-url")+"="+url)
 			}
 			out, _ := cmd.CombinedOutput()
 			if text := string(out); !strings.Contains(text, "must not contain") || strings.Contains(text, "ter2") {

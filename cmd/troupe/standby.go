@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
 	"github.com/troupedb/troupe/gateway/standby"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -17,7 +18,7 @@ import (
 const promotionTimeout = time.Hour
 
 func standbyCommand() *cobra.Command {
-	node := &nodeClient{}
+	node := &cli.NodeClient{}
 	cmd := &cobra.Command{
 		Use:   "standby",
 		Short: "Follow another cluster's backups, and take over if it is lost",
@@ -26,15 +27,15 @@ func standbyCommand() *cobra.Command {
 			"one restore point. They can write once it has been promoted.",
 		Example: "  troupe standby start s3://backups/shop\n  troupe standby status\n  troupe standby promote",
 	}
-	node.addFlags(cmd.PersistentFlags())
+	node.AddFlags(cmd.PersistentFlags())
 	cmd.AddCommand(standbyStartCommand(node), standbyStatusCommand(node), standbyPromoteCommand(node),
 		standbyResetCommand(node))
 	return cmd
 }
 
 // callStandby sends TROUPE STANDBY with the given arguments, and decodes the reply.
-func callStandby[T any](node *nodeClient, args ...string) (result *T, _ error) {
-	text, err := node.call(append([]string{"TROUPE", "STANDBY"}, args...)...)
+func callStandby[T any](node *cli.NodeClient, args ...string) (result *T, _ error) {
+	text, err := node.Call(append([]string{"TROUPE", "STANDBY"}, args...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +45,8 @@ func callStandby[T any](node *nodeClient, args ...string) (result *T, _ error) {
 
 var errNotStandby = errors.New("the cluster is not a standby; make it one with `troupe standby start URL`")
 
-func standbyStartCommand(node *nodeClient) *cobra.Command {
-	var confirmer confirmation
+func standbyStartCommand(node *cli.NodeClient) *cobra.Command {
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "start URL",
 		Short: "Make an empty cluster follow a backup archive",
@@ -55,10 +56,10 @@ func standbyStartCommand(node *nodeClient) *cobra.Command {
 			"after it exits.\n\nOn a standby, this command replaces the data with the archive's newest restore point.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			defer node.close()
+			defer node.Close()
 			before, err := callStandby[stats.Standby](node, "STATUS")
 			if err == nil && before != nil && before.Phase != stats.StandbyLoading {
-				err = confirmer.confirm(c, "The cluster is already a standby. Its keys will be replaced with the "+
+				err = confirmer.Confirm(c, "The cluster is already a standby. Its keys will be replaced with the "+
 					"newest restore point, even if that lacks some of them.")
 			}
 			if err == nil {
@@ -70,7 +71,7 @@ func standbyStartCommand(node *nodeClient) *cobra.Command {
 			return awaitStandby(newImportRun(c, node))
 		},
 	}
-	confirmer.addFlag(cmd)
+	confirmer.AddFlag(cmd)
 	return cmd
 }
 
@@ -127,7 +128,7 @@ func describeStandby(st *stats.Standby) string {
 	return text
 }
 
-func standbyStatusCommand(node *nodeClient) *cobra.Command {
+func standbyStatusCommand(node *cli.NodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the standby's restore point and lag",
@@ -135,7 +136,7 @@ func standbyStatusCommand(node *nodeClient) *cobra.Command {
 			"not a standby, has stopped following, or cannot get the next point.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
+			defer node.Close()
 			st, err := callStandby[stats.Standby](node, "STATUS")
 			switch {
 			case err != nil:
@@ -151,7 +152,7 @@ func standbyStatusCommand(node *nodeClient) *cobra.Command {
 	}
 }
 
-func standbyPromoteCommand(node *nodeClient) *cobra.Command {
+func standbyPromoteCommand(node *cli.NodeClient) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "promote",
@@ -161,8 +162,8 @@ func standbyPromoteCommand(node *nodeClient) *cobra.Command {
 			"It does not stop the source, so make sure that clients no longer write there.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
-			node.extraReplyTime = promotionTimeout
+			defer node.Close()
+			node.ExtraReplyTime = promotionTimeout
 			args := []string{"PROMOTE"}
 			if force {
 				args = append(args, "FORCE")
@@ -183,25 +184,25 @@ func standbyPromoteCommand(node *nodeClient) *cobra.Command {
 	return cmd
 }
 
-func standbyResetCommand(node *nodeClient) *cobra.Command {
-	var confirmer confirmation
+func standbyResetCommand(node *cli.NodeClient) *cobra.Command {
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "reset",
 		Short: "Stop following and delete all keys",
 		Long:  "Turns a standby into an empty cluster that accepts writes. Unlike a promotion, it works while loading.",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
-			if err := confirmer.confirm(c, "The standby will stop following and delete all keys."); err != nil {
+			defer node.Close()
+			if err := confirmer.Confirm(c, "The standby will stop following and delete all keys."); err != nil {
 				return err
 			}
-			if _, err := node.call("TROUPE", "STANDBY", "RESET"); err != nil {
+			if _, err := node.Call("TROUPE", "STANDBY", "RESET"); err != nil {
 				return err
 			}
 			fmt.Fprintln(c.OutOrStdout(), "The cluster is no longer a standby. Clients can write.")
 			return nil
 		},
 	}
-	confirmer.addFlag(cmd)
+	confirmer.AddFlag(cmd)
 	return cmd
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/config"
 )
 
@@ -20,7 +21,7 @@ type nodeOptions struct {
 	cfg         *server.Config
 	member      memberFlags
 	level, save string
-	appendOnly  yesNo
+	appendOnly  cli.YesNo
 	// child is true if `troupe dev` started this process, and daemon is true if daemonize did.
 	child, daemon bool
 }
@@ -34,7 +35,7 @@ func (n *nodeOptions) run(cmd *cobra.Command, args []string) (err error) {
 			return err
 		}
 	}
-	if err := requireLocalPath(n.member.Dir); err != nil {
+	if err := cli.RequireLocalPath(n.member.Dir); err != nil {
 		return fmt.Errorf("--dir: %w", err)
 	}
 	if strings.EqualFold(cfg.Settings["daemonize"], "yes") && !n.daemon {

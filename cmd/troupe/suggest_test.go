@@ -24,6 +24,7 @@ import (
 	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
@@ -122,7 +123,7 @@ func TestSuggestedCommands(t *testing.T) {
 	}
 	followSuggestion(t, connect+" SENTINEL MONITOR name 127.0.0.1 1 1", "troupe cluster status", "n3")
 	target := suggest.Target{
-		Host: "127.0.0.1", Port: ports[0], Password: true, TLS: true, Files: filesIn("troupe-tls/client"),
+		Host: "127.0.0.1", Port: ports[0], Password: true, TLS: true, Files: cli.FilesIn("troupe-tls/client"),
 	}
 
 	source := redistest.Start(t, "--repl-diskless-sync-delay", "0")
@@ -137,7 +138,7 @@ func TestSuggestedCommands(t *testing.T) {
 	if out, err := runAsUser(t, connect+" --rdb dump.rdb"); err != nil {
 		t.Fatalf("%s%v", out, err)
 	}
-	archiveDir := absPath("backups")
+	archiveDir := cli.AbsPath("backups")
 	if out, err := runAsUser(t, connect+" CONFIG SET backup-url "+archiveDir); !strings.Contains(out, "OK") {
 		t.Fatalf("%s%v", out, err)
 	}
@@ -194,7 +195,7 @@ func prepareStandby(t *testing.T, cluster suggest.Target, follow bool) {
 	_, _ = runAsUser(t, cluster.Troupe("standby reset --yes")) // It fails if the cluster is not a standby.
 	runSuggestion(t, cluster.Shell("FLUSHALL"))
 	if follow {
-		runSuggestion(t, cluster.Troupe("standby start "+absPath("backups")))
+		runSuggestion(t, cluster.Troupe("standby start "+cli.AbsPath("backups")))
 	}
 }
 
@@ -219,7 +220,7 @@ var notApplicable = regexp.MustCompile("only when it is down|nothing to recover|
 func runSuggestion(t *testing.T, line string) {
 	t.Helper()
 	out, err := runAsUser(t, line)
-	if err != nil && !errors.Is(err, exitCode(2)) && !notApplicable.MatchString(err.Error()) ||
+	if err != nil && !errors.Is(err, cli.ExitCode(2)) && !notApplicable.MatchString(err.Error()) ||
 		strings.HasPrefix(line, "redis-cli") && regexp.MustCompile(`ERR|NOAUTH`).MatchString(out) {
 		t.Errorf("%s: %s%v", line, out, err)
 	}

@@ -7,15 +7,16 @@ import (
 
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/bench/terminal/terminaltest"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 // Text is wrapped between words for a terminal, and left unchanged for a file.
 func TestWrapForTerminal(t *testing.T) {
 	const columns = 40
-	text := formatError(errors.New("--port 6379: this port is already in use; choose another port, or omit --port to " +
-		"use the next free one"))
+	text := cli.FormatError(errors.New("--port 6379: this port is already in use; choose another port, or omit " +
+		"--port to use the next free one"))
 	tty, written := terminaltest.Open(t, columns)
-	wrapped := wrapForTerminal(text, terminal.NewScreen(tty))
+	wrapped := cli.WrapForTerminal(text, terminal.NewScreen(tty))
 	if written() != "" || strings.Join(strings.Fields(wrapped), " ") != strings.TrimSpace(text) {
 		t.Errorf("wrapped text = %q, want the words of %q and no output on the terminal", wrapped, text)
 	}
@@ -24,7 +25,7 @@ func TestWrapForTerminal(t *testing.T) {
 			t.Errorf("%d columns: %s", len(line)-1, line)
 		}
 	}
-	if got := wrapForTerminal(text, &syncBuffer{}); got != text {
+	if got := cli.WrapForTerminal(text, &syncBuffer{}); got != text {
 		t.Errorf("text written to a file was changed: %q", got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -21,7 +22,7 @@ func addTLSFlags(f *pflag.FlagSet, cfg *server.Config, m *memberFlags) {
 	f.StringVar(&m.tlsDir, "tls-dir", "",
 		"`directory` created by 'troupe cert' for this node\nit provides all certificates and keys, including those "+
 			"for node-to-node traffic. Without --tls-port, --port uses TLS")
-	setSection(f, heading, "tls-dir")
+	cli.SetSection(f, heading, "tls-dir")
 	addSettings(f, cfg, heading,
 		"tls-port",
 		"`port` for TLS clients\nthe console then uses HTTPS. Add --port 0 to disable plaintext connections",
@@ -47,9 +48,10 @@ func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 		return fmt.Errorf("--tls-dir %s: %s: %w; use the directory that `troupe cert` created for this node",
 			m.tlsDir, nodeauth.FileName, errors.Unwrap(err))
 	}
-	m.cert, m.key, m.ca = cmp.Or(m.cert, path(certFile)), cmp.Or(m.key, path(keyFile)), cmp.Or(m.ca, path(caFile))
+	m.cert, m.key = cmp.Or(m.cert, path(cli.CertFile)), cmp.Or(m.key, path(cli.KeyFile))
+	m.ca = cmp.Or(m.ca, path(cli.CAFile))
 	for name, file := range map[string]string{
-		"tls-cert-file": certFile, "tls-key-file": keyFile, "tls-ca-cert-file": clientCAFile,
+		"tls-cert-file": cli.CertFile, "tls-key-file": cli.KeyFile, "tls-ca-cert-file": cli.ClientCAFile,
 	} {
 		err = cmp.Or(err, settingFlag{cfg, name}.Set(cmp.Or(cfg.Settings[name], path(file))))
 	}
@@ -77,20 +79,20 @@ func (m *memberFlags) nodeTLS(cfg *server.Config) (*certs.NodeOptions, error) {
 func clientFiles(cfg *server.Config, tlsDir string) suggest.Files {
 	auth := strings.ToLower(cfg.Settings["tls-auth-clients"])
 	needsCert := auth == "" || auth == "yes"
-	switch tlsDir = absPath(tlsDir); {
+	switch tlsDir = cli.AbsPath(tlsDir); {
 	case tlsDir == "" && needsCert: // As in Redis, one CA usually signs the certificates of both nodes and clients.
 		return suggest.Files{
-			CACert: absPath(cfg.Settings["tls-ca-cert-file"]),
-			Cert:   absPath(cfg.Settings["tls-cert-file"]), Key: absPath(cfg.Settings["tls-key-file"]),
+			CACert: cli.AbsPath(cfg.Settings["tls-ca-cert-file"]),
+			Cert:   cli.AbsPath(cfg.Settings["tls-cert-file"]), Key: cli.AbsPath(cfg.Settings["tls-key-file"]),
 		}
 	case tlsDir == "":
-		return suggest.Files{CACert: absPath(cfg.Settings["tls-ca-cert-file"])}
+		return suggest.Files{CACert: cli.AbsPath(cfg.Settings["tls-ca-cert-file"])}
 	case !needsCert:
-		return suggest.Files{CACert: filepath.Join(tlsDir, caFile)}
+		return suggest.Files{CACert: filepath.Join(tlsDir, cli.CAFile)}
 	}
-	client := filepath.Join(filepath.Dir(tlsDir), defaultClientName)
+	client := filepath.Join(filepath.Dir(tlsDir), cli.DefaultClientName)
 	if _, err := os.Stat(client); err != nil {
 		client = "CLIENT_DIR"
 	}
-	return filesIn(client)
+	return cli.FilesIn(client)
 }

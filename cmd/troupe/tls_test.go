@@ -22,6 +22,7 @@ import (
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 )
 
 func findPorts(t *testing.T, n int) []int {
@@ -65,10 +66,10 @@ func expectOutput(t *testing.T, want, format string, args ...any) {
 }
 
 // clientWithFlags returns a client with the given connection flags.
-func clientWithFlags(t *testing.T, format string, args ...any) (node nodeClient) {
+func clientWithFlags(t *testing.T, format string, args ...any) (node cli.NodeClient) {
 	t.Helper()
 	flags := &pflag.FlagSet{}
-	node.addFlags(flags)
+	node.AddFlags(flags)
 	if err := flags.Parse(strings.Fields(fmt.Sprintf(format, args...))); err != nil {
 		t.Fatal(err)
 	}
@@ -76,10 +77,10 @@ func clientWithFlags(t *testing.T, format string, args ...any) (node nodeClient)
 }
 
 // expectReply sends a command on a new connection and checks that the reply or error contains want.
-func expectReply(t *testing.T, node nodeClient, line, want string) {
+func expectReply(t *testing.T, node cli.NodeClient, line, want string) {
 	t.Helper()
-	defer node.close()
-	if got, err := node.call(strings.Fields(line)...); !strings.Contains(fmt.Sprint(got, err), want) {
+	defer node.Close()
+	if got, err := node.Call(strings.Fields(line)...); !strings.Contains(fmt.Sprint(got, err), want) {
 		t.Errorf("%s: got %q, %v, want %q", line, got, err, want)
 	}
 }
@@ -158,8 +159,8 @@ func TestTLSDirectives(t *testing.T) {
 	out, _ := startNodeInBackground(t, "%s --tls-ca-cert-file a/127.0.0.1/clients-ca.pem", flags)
 	out.await(t, "Stop:")
 
-	plain := nodeClient{host: "127.0.0.1", port: ports[0]}
-	clientWith := func(flags string) nodeClient { return clientWithFlags(t, "--port %d %s", ports[1], flags) }
+	plain := cli.NodeClient{Host: "127.0.0.1", Port: ports[0]}
+	clientWith := func(flags string) cli.NodeClient { return clientWithFlags(t, "--port %d %s", ports[1], flags) }
 	oldClient, anonymous := clientWith("--tls-dir a/client"), clientWith("--cacert a/client/ca.pem")
 	untrusted := clientWith("--cacert a/client/ca.pem --cert b/client/cert.pem --key b/client/key.pem")
 	const refused = "the node at" // the client may see either the TLS alert or a closed connection
@@ -176,14 +177,14 @@ func TestTLSDirectives(t *testing.T) {
 		expectReply(t, plain, "CONFIG SET "+invalidSetting, "Unable to update TLS configuration")
 	}
 	expectReply(t, plain, "CONFIG SET tls-protocols TLSv1.2 tls-ciphers ECDHE-ECDSA-CHACHA20-POLY1305:!MEDIUM", "OK")
-	existingConn, err := oldClient.dial()
+	existingConn, err := oldClient.Dial()
 	if err != nil ||
 		existingConn.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
 		t.Fatalf("the configured cipher was not used: %v", err)
 	}
 	defer existingConn.Close()
 
-	for _, file := range []string{certFile, clientCAFile, keyFile} {
+	for _, file := range []string{cli.CertFile, cli.ClientCAFile, cli.KeyFile} {
 		expectReply(t, oldClient, "PING", "PONG") // the old files stay in use until the new ones are consistent
 		if err := os.Rename("b/127.0.0.1/"+file, "a/127.0.0.1/"+file); err != nil {
 			t.Fatal(err)
@@ -221,10 +222,10 @@ func TestTLSWithRedis(t *testing.T) {
 	out.await(t, "Stop:")
 	redisNode := clientWithFlags(t, "--port %d --tls-dir %s", ports[0], dir)
 	troupeNode := clientWithFlags(t, "--port %d --tls-dir %s", ports[1], dir)
-	awaitValue := func(node nodeClient, want string) {
-		defer node.close()
+	awaitValue := func(node cli.NodeClient, want string) {
+		defer node.Close()
 		for end := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
-			if got, err := node.call("GET", "k"); got == want {
+			if got, err := node.Call("GET", "k"); got == want {
 				return
 			} else if time.Now().After(end) {
 				t.Fatalf("got %q, %v, want %s", got, err, want)
@@ -232,12 +233,12 @@ func TestTLSWithRedis(t *testing.T) {
 		}
 	}
 	expectReply(t, troupeNode, "SET k migrated", "OK")
-	expectReply(t, troupeNode, fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 20000", redisNode.port), "OK")
-	expectReply(t, troupeNode, fmt.Sprint("REPLICAOF 127.0.0.1 ", redisNode.port), "OK")
+	expectReply(t, troupeNode, fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 20000", redisNode.Port), "OK")
+	expectReply(t, troupeNode, fmt.Sprint("REPLICAOF 127.0.0.1 ", redisNode.Port), "OK")
 	awaitValue(troupeNode, "migrated")
 	expectReply(t, troupeNode, "REPLICAOF NO ONE", "OK")
 	expectReply(t, troupeNode, "SET k exported", "OK")
-	expectReply(t, redisNode, fmt.Sprint("REPLICAOF 127.0.0.1 ", troupeNode.port), "OK")
+	expectReply(t, redisNode, fmt.Sprint("REPLICAOF 127.0.0.1 ", troupeNode.Port), "OK")
 	awaitValue(redisNode, "exported")
 }
 
@@ -262,7 +263,7 @@ func TestUnixSocket(t *testing.T) {
 	expectReply(t, node, "CLIENT INFO", "flags=U")
 	expectReply(t, node, "DEBUG SLEEP 0", "OK")
 	for range 20 { // a command is executed even if the client closes immediately
-		c, _ := node.dial()
+		c, _ := node.Dial()
 		fmt.Fprint(c, "RPUSH list sent\r\n")
 		c.Close()
 		expectReply(t, node, "BLMOVE list done LEFT LEFT 0", "sent")
@@ -285,7 +286,7 @@ func TestMultipleBindAddresses(t *testing.T) {
 		for host, want := range map[string]string{
 			"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node is listening",
 		} {
-			expectReply(t, nodeClient{host: host, port: port}, "PING", want)
+			expectReply(t, cli.NodeClient{Host: host, Port: port}, "PING", want)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -21,7 +22,7 @@ import (
 const topRows = 8
 
 func topCommand() *cobra.Command {
-	node := &nodeClient{}
+	node := &cli.NodeClient{}
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show live cluster activity",
@@ -29,19 +30,20 @@ func topCommand() *cobra.Command {
 			"refreshes every second until Ctrl-C.\nThe web console, whose URL each node prints at startup, shows the " +
 			"same and more.",
 		Args:    cobra.NoArgs,
-		PreRunE: node.fallBackToLocalNode,
+		PreRunE: node.FallBackToLocalNode,
 		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
-			if _, err := node.status(); err != nil {
+			defer node.Close()
+			if _, err := node.Status(); err != nil {
 				return err
 			}
 			t := top{statusView: statusView{
-				node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout()), target: targetOf(c.Flags()),
+				node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout()),
+				target: cli.TargetOf(c.Flags()),
 			}}
 			return watchStatus(c.Context(), node, c.OutOrStdout(), t.show)
 		},
 	}
-	node.addFlags(cmd.Flags())
+	node.AddFlags(cmd.Flags())
 	return cmd
 }
 
@@ -82,7 +84,8 @@ func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.NodeReport) 
 		}
 		fmt.Fprintf(w, "%s\t%.0f\t%s\t%s\t%.0f %%\t%.0f\n",
 			name, sample.Values[stats.Commands], p99,
-			formatBytes(float64(sample.Values[stats.Memory])), 100*sample.Values[stats.CPU]/float32(max(processors, 1)),
+			cli.FormatBytes(float64(sample.Values[stats.Memory])),
+			100*sample.Values[stats.CPU]/float32(max(processors, 1)),
 			sample.Values[stats.Clients])
 	}
 	slices.SortFunc(nodes, func(a, b stats.NodeReport) int { return cmp.Compare(a.Number, b.Number) })

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"strings"
@@ -11,7 +11,7 @@ import (
 func TestStartupProgress(t *testing.T) {
 	var out strings.Builder
 	now := time.Unix(1000, 0)
-	report := startupReporter(&out, func() time.Time { return now })
+	report := StartupReporter(&out, func() time.Time { return now })
 	for _, c := range []struct {
 		after   time.Duration
 		message string

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -22,7 +22,8 @@ type queuedHandler struct {
 	queue *logQueue
 }
 
-func newQueuedHandler(h slog.Handler) slog.Handler { return queuedHandler{h, &logQueue{root: h}} }
+// NewQueuedHandler returns a handler that passes records to h, but whose callers wait only briefly if h blocks.
+func NewQueuedHandler(h slog.Handler) slog.Handler { return queuedHandler{h, &logQueue{root: h}} }
 
 // WithAttrs implements slog.Handler.
 func (h queuedHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ func (c *clientTLS) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the CA of the node's certificate (default: the system's CAs)")
 	f.StringVar(&c.cert, "cert", "", "PEM `file` with the client certificate")
 	f.StringVar(&c.key, "key", "", "PEM `file` with the client certificate's private key")
-	setSection(f, "Encryption", "tls-dir", "tls", "cacert", "cert", "key")
+	SetSection(f, "Encryption", "tls-dir", "tls", "cacert", "cert", "key")
 }
 
 // config returns the TLS configuration that the flags describe, or nil if TLS is off.
@@ -34,8 +34,8 @@ func (c clientTLS) config() (*tls.Config, error) {
 		return nil, nil
 	}
 	if c.dir != "" {
-		c.ca = cmp.Or(c.ca, filepath.Join(c.dir, caFile))
-		c.cert, c.key = cmp.Or(c.cert, filepath.Join(c.dir, certFile)), cmp.Or(c.key, filepath.Join(c.dir, keyFile))
+		c.ca = cmp.Or(c.ca, filepath.Join(c.dir, CAFile))
+		c.cert, c.key = cmp.Or(c.cert, filepath.Join(c.dir, CertFile)), cmp.Or(c.key, filepath.Join(c.dir, KeyFile))
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.ca != "" {
@@ -61,13 +61,13 @@ func (c clientTLS) explainRejection(addr string, err error) error {
 	case c.dir == "" && c.cert == "":
 		return fmt.Errorf("the node at %s requires a client certificate (%w); set --tls-dir, or --cert and --key",
 			addr, err)
-	case c.cert == "" && isNodeDir(c.dir):
+	case c.cert == "" && IsNodeDir(c.dir):
 		return fmt.Errorf("--tls-dir %s is a node's directory, and the node at %s does not accept its certificate "+
 			"from a client; use a client's directory from `troupe cert`, such as troupe-tls/%s",
-			c.dir, addr, defaultClientName)
+			c.dir, addr, DefaultClientName)
 	}
 	return fmt.Errorf("the node at %s rejected the client certificate %s (%w); check that it has not expired, and "+
-		"that the node trusts its CA", addr, cmp.Or(c.cert, filepath.Join(c.dir, certFile)), err)
+		"that the node trusts its CA", addr, cmp.Or(c.cert, filepath.Join(c.dir, CertFile)), err)
 }
 
 // isTLSAlert reports whether err means that the node ended the TLS handshake.

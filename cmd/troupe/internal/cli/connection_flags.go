@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -17,8 +17,8 @@ import (
 // redisCLIAuthEnv is the environment variable from which redis-cli takes its password.
 const redisCLIAuthEnv = "REDISCLI_AUTH"
 
-// addConnectionFlags adds the flags that select a server and log in to it. They are spelled as in redis-cli.
-func addConnectionFlags(f *pflag.FlagSet, host *string, port *int, user, pass *string) {
+// AddConnectionFlags adds the flags that select a server and log in to it. They are spelled as in redis-cli.
+func AddConnectionFlags(f *pflag.FlagSet, host *string, port *int, user, pass *string) {
 	f.StringVarP(host, "host", "h", "127.0.0.1", "`address` of the server, as host or host:port")
 	f.IntVarP(port, "port", "p", 6379, "`port` of the server")
 	f.StringP("uri", "u", "", "`URL` of the server, as redis://[[user:]password@]host[:port], or rediss:// for TLS")
@@ -28,12 +28,12 @@ func addConnectionFlags(f *pflag.FlagSet, host *string, port *int, user, pass *s
 	f.Bool("askpass", false, "prompt for the password, unless --pass or --pass-file or their variables provide it")
 	f.Bool("no-auth-warning", false, "accepted as in redis-cli; there is no such warning")
 	f.Lookup("no-auth-warning").Hidden = true
-	setSection(f, "Connection", "host", "port", "uri", "user", "pass", "pass-file", "askpass")
+	SetSection(f, "Connection", "host", "port", "uri", "user", "pass", "pass-file", "askpass")
 }
 
-// resolveFlags completes the flags of a command from the environment and, if the command connects to a server, from
+// ResolveFlags completes the flags of a command from the environment and, if the command connects to a server, from
 // each other. The command line is expanded first, so that all of it takes precedence over the environment.
-func resolveFlags(c *cobra.Command) error {
+func ResolveFlags(c *cobra.Command) error {
 	f := c.Flags()
 	if f.Lookup("host") == nil {
 		return fromEnvironment(f)
@@ -117,7 +117,7 @@ func resolvePassword(c *cobra.Command) (err error) {
 	case pass.Value.String() != "" && !fileOverrides:
 		return file.Value.Set("")
 	case file.Value.String() != "":
-		if password, err = readSecretFile(file.Value.String()); err != nil {
+		if password, err = ReadSecretFile(file.Value.String()); err != nil {
 			return fmt.Errorf("--pass-file: %w", err)
 		}
 	case ask:
@@ -140,14 +140,14 @@ func (noHostFlag) String() string   { return "" }
 func (noHostFlag) Type() string     { return "string" }
 func (noHostFlag) Set(string) error { return errNoHost }
 
-// reserveHostShorthand makes -h take a host in cmd and its subcommands. As in redis-cli, -h shows the help only if it
+// ReserveHostShorthand makes -h take a host in cmd and its subcommands. As in redis-cli, -h shows the help only if it
 // is the last argument; see flagError.
-func reserveHostShorthand(cmd *cobra.Command) {
+func ReserveHostShorthand(cmd *cobra.Command) {
 	cmd.Flags().Bool("help", false, "show the help")
 	if cmd.Flag("host") == nil {
 		cmd.Flags().VarPF(noHostFlag{}, "reserved-h", "h", "").Hidden = true
 	}
 	for _, sub := range cmd.Commands() {
-		reserveHostShorthand(sub)
+		ReserveHostShorthand(sub)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -20,8 +20,8 @@ var sections = []string{
 	"Clients", "Users", "Client TLS", "Data", "Cluster", "Node-to-node addresses", "Node-to-node TLS", "Other",
 }
 
-// setSection assigns flags to a help section.
-func setSection(f *pflag.FlagSet, name string, flags ...string) {
+// SetSection assigns flags to a help section.
+func SetSection(f *pflag.FlagSet, name string, flags ...string) {
 	for _, flag := range flags {
 		if err := f.SetAnnotation(flag, sectionAnnotation, []string{name}); err != nil {
 			panic(err) // the flag does not exist
@@ -60,14 +60,14 @@ func showRootHelp(out io.Writer, cmd *cobra.Command) {
 			placeholder, usage := pflag.UnquoteUsage(f)
 			usage, _, _ = strings.Cut(usage, "\n")
 			fmt.Fprintf(out, "  %-*s%s\n",
-				flagColumn-2, strings.TrimSpace("--"+name+" "+placeholder), usage+defaultSuffix(f))
+				flagColumn-2, strings.TrimSpace("--"+name+" "+placeholder), usage+DefaultSuffix(f))
 		}
 	}
 	fmt.Fprintf(out, "\nAll flags and multi-machine setup: %s\n", style.Bold(program+" node --help"))
 }
 
-// showHelp implements --help for every command.
-func showHelp(cmd *cobra.Command, _ []string) {
+// ShowHelp implements --help for every command.
+func ShowHelp(cmd *cobra.Command, _ []string) {
 	out := cmd.OutOrStdout()
 	if !cmd.HasParent() {
 		showRootHelp(out, cmd)
@@ -78,30 +78,30 @@ func showHelp(cmd *cobra.Command, _ []string) {
 		text = cmd.Short + "."
 	}
 	fmt.Fprintf(out, "%s\n\n", reflow(terminal.ExpandHints(text), helpWidth(out)))
-	_ = showUsage(cmd) // never fails
+	_ = ShowUsage(cmd) // never fails
 }
 
 func helpWidth(out io.Writer) int { return min(terminal.Width(out), maxHelpWidth) }
 
-// optionalCommandAnnotation marks a command that has subcommands, but that also does something without one.
-const optionalCommandAnnotation = "troupe_optional_command"
+// OptionalCommandAnnotation marks a command that has subcommands, but that also does something without one.
+const OptionalCommandAnnotation = "troupe_optional_command"
 
 // useLine returns a command's usage line.
 func useLine(cmd *cobra.Command) string {
-	if _, ok := cmd.Annotations[optionalCommandAnnotation]; ok {
-		return withProgramName(cmd.CommandPath()) + " [COMMAND] [flags]"
+	if _, ok := cmd.Annotations[OptionalCommandAnnotation]; ok {
+		return WithProgramName(cmd.CommandPath()) + " [COMMAND] [flags]"
 	}
 	if cmd.HasAvailableSubCommands() && cmd.Use != cmd.Name() && cmd.HasParent() { // It also takes arguments.
-		return withProgramName(cmd.CommandPath()) + strings.TrimPrefix(cmd.Use, cmd.Name()) + "|COMMAND [flags]"
+		return WithProgramName(cmd.CommandPath()) + strings.TrimPrefix(cmd.Use, cmd.Name()) + "|COMMAND [flags]"
 	}
 	if cmd.HasParent() && cmd.HasAvailableSubCommands() {
-		return withProgramName(cmd.CommandPath()) + " COMMAND [flags]"
+		return WithProgramName(cmd.CommandPath()) + " COMMAND [flags]"
 	}
-	return withProgramName(cmd.UseLine())
+	return WithProgramName(cmd.UseLine())
 }
 
-// showUsage prints a command's usage, examples, subcommands and flags.
-func showUsage(cmd *cobra.Command) error {
+// ShowUsage prints a command's usage, examples, subcommands and flags.
+func ShowUsage(cmd *cobra.Command) error {
 	out := cmd.OutOrStdout()
 	title := func(text string) string { return terminal.StyleOf(out).Bold(text) }
 	fmt.Fprintf(out, "%s\n  %s\n", title("Usage"), useLine(cmd))
@@ -116,23 +116,24 @@ func showUsage(cmd *cobra.Command) error {
 			}
 		}
 	}
-	for _, group := range flagGroups(cmd) {
-		fmt.Fprintf(out, "\n%s\n", title(group.name))
-		for _, f := range group.flags {
+	for _, group := range FlagGroups(cmd) {
+		fmt.Fprintf(out, "\n%s\n", title(group.Name))
+		for _, f := range group.Flags {
 			fmt.Fprint(out, flagLines(f, helpWidth(out)))
 		}
 	}
 	return nil
 }
 
-type flagGroup struct {
-	name  string
-	flags []*pflag.Flag
+// FlagGroup is a section of a command's help.
+type FlagGroup struct {
+	Name  string
+	Flags []*pflag.Flag
 }
 
-// flagGroups groups a command's flags by help section, in display order. Flags without a section come last, and --help
+// FlagGroups groups a command's flags by help section, in display order. Flags without a section come last, and --help
 // is omitted.
-func flagGroups(cmd *cobra.Command) (groups []flagGroup) {
+func FlagGroups(cmd *cobra.Command) (groups []FlagGroup) {
 	bySection, names := map[string][]*pflag.Flag{}, slices.Clone(sections)
 	add := func(f *pflag.Flag) {
 		name := sectionOf(f)
@@ -147,11 +148,11 @@ func flagGroups(cmd *cobra.Command) (groups []flagGroup) {
 	cmd.InheritedFlags().VisitAll(add)
 	for _, name := range names {
 		if len(bySection[name]) > 0 {
-			groups = append(groups, flagGroup{name, bySection[name]})
+			groups = append(groups, FlagGroup{name, bySection[name]})
 		}
 	}
 	if len(groups) == 1 {
-		groups[0].name = "Flags"
+		groups[0].Name = "Flags"
 	}
 	return groups
 }
@@ -171,7 +172,7 @@ func flagLines(f *pflag.Flag, width int) string {
 	if placeholder != "" {
 		head += " " + placeholder
 	}
-	text := strings.Split(reflow(strings.Replace(usage, "\n", "; ", 1)+defaultSuffix(f), width-flagColumn), "\n")
+	text := strings.Split(reflow(strings.Replace(usage, "\n", "; ", 1)+DefaultSuffix(f), width-flagColumn), "\n")
 	if len(head) > flagColumn-2 {
 		return head + "\n" + indentLines(text)
 	}
@@ -192,8 +193,8 @@ func indentLines(lines []string) string {
 	return b.String()
 }
 
-// defaultSuffix returns a flag's default in parentheses, or "" if the default is a zero value.
-func defaultSuffix(f *pflag.Flag) string {
+// DefaultSuffix returns a flag's default in parentheses, or "" if the default is a zero value.
+func DefaultSuffix(f *pflag.Flag) string {
 	switch f.DefValue {
 	case "", "0", "0s", "false", "[]":
 		return ""
@@ -218,9 +219,9 @@ func expandExamples(text string) string {
 	})
 }
 
-// wrapForTerminal wraps text between words to the width of out. If out is not a terminal, it returns the text
+// WrapForTerminal wraps text between words to the width of out. If out is not a terminal, it returns the text
 // unchanged.
-func wrapForTerminal(text string, out io.Writer) string {
+func WrapForTerminal(text string, out io.Writer) string {
 	if !terminal.IsTerminal(out) {
 		return text
 	}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -16,9 +16,9 @@ import (
 // remoteLocation matches a URL such as s3://bucket/prefix and an scp target such as user@host:/backups.
 var remoteLocation = regexp.MustCompile(`^[\w+.@-]+:/`)
 
-// requireLocalPath returns an error if path looks like a remote location or is "-" (standard input or output). Both are
+// RequireLocalPath returns an error if path looks like a remote location or is "-" (standard input or output). Both are
 // valid relative paths, so without this check the data would silently end up in a local directory with an odd name.
-func requireLocalPath(path string) error {
+func RequireLocalPath(path string) error {
 	switch {
 	case remoteLocation.MatchString(path):
 		return fmt.Errorf("%s is not a local path: URLs and object stores are not supported, "+
@@ -29,10 +29,10 @@ func requireLocalPath(path string) error {
 	return nil
 }
 
-// replaceFile calls write with a temporary file, and then gives it the path durably. If anything fails, an existing
+// ReplaceFile calls write with a temporary file, and then gives it the path durably. If anything fails, an existing
 // file stays as it is.
-func replaceFile(path string, write func(*os.File) error) error {
-	if err := requireLocalPath(path); err != nil {
+func ReplaceFile(path string, write func(*os.File) error) error {
+	if err := RequireLocalPath(path); err != nil {
 		return err
 	}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
@@ -60,20 +60,22 @@ func replaceFile(path string, write func(*os.File) error) error {
 	return vfs.OS{}.SyncDir(filepath.Dir(path))
 }
 
-func pathExists(elements ...string) bool {
+// PathExists reports whether the joined path may exist. It is false only if the path is known to be missing.
+func PathExists(elements ...string) bool {
 	_, err := os.Stat(filepath.Join(elements...))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-func absPath(path string) string {
+// AbsPath returns the absolute form of path. It returns path itself if that is "" or cannot be resolved.
+func AbsPath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil && path != "" {
 		return abs
 	}
 	return path
 }
 
-// readSecretFile returns the secret in a file. Trailing line breaks are not part of a secret.
-func readSecretFile(path string) (string, error) {
+// ReadSecretFile returns the secret in a file. Trailing line breaks are not part of a secret.
+func ReadSecretFile(path string) (string, error) {
 	text, err := os.ReadFile(path)
 	secret := strings.TrimRight(string(text), "\r\n")
 	if err == nil && secret == "" {

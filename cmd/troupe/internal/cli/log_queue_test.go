@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -14,7 +14,7 @@ import (
 func TestBlockedLogDoesNotBlockCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
-		log, began := slog.New(newQueuedHandler(slog.NewTextHandler(w, nil))), time.Now()
+		log, began := slog.New(NewQueuedHandler(slog.NewTextHandler(w, nil))), time.Now()
 		for i := range maxQueuedRecords + 3 {
 			log.With("number", i).Info("event")
 		}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -15,9 +15,9 @@ const (
 	startupMinInterval = time.Second
 )
 
-// startupReporter returns a function that prints what a starting node is waiting for. It prints nothing during a fast
+// StartupReporter returns a function that prints what a starting node is waiting for. It prints nothing during a fast
 // startup, and periodically repeats a message that has not changed.
-func startupReporter(w io.Writer, now func() time.Time) func(string) {
+func StartupReporter(w io.Writer, now func() time.Time) func(string) {
 	began := now()
 	var last, since time.Time
 	lastMessage := ""

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -14,26 +14,26 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// completeSuggestions wraps every subcommand that connects to a node, so that the commands suggested in its output and
+// CompleteSuggestions wraps every subcommand that connects to a node, so that the commands suggested in its output and
 // errors include the user's connection flags.
-func completeSuggestions(cmd *cobra.Command) {
+func CompleteSuggestions(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(c *cobra.Command, args []string) error {
-			if c.Flags().Lookup("socket") == nil { // The command lacks the flags of nodeClient.addFlags.
+			if c.Flags().Lookup("socket") == nil { // The command lacks the flags of NodeClient.AddFlags.
 				return run(c, args)
 			}
-			target := targetOf(c.Flags())
+			target := TargetOf(c.Flags())
 			c.SetOut(completingWriter{c.OutOrStdout(), target})
 			return target.CompleteError(run(c, args))
 		}
 	}
 	for _, sub := range cmd.Commands() {
-		completeSuggestions(sub)
+		CompleteSuggestions(sub)
 	}
 }
 
-// targetOf builds a suggest.Target from the connection flags defined by nodeClient.addFlags.
-func targetOf(flags *pflag.FlagSet) suggest.Target {
+// TargetOf builds a suggest.Target from the connection flags defined by NodeClient.AddFlags.
+func TargetOf(flags *pflag.FlagSet) suggest.Target {
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	port, _ := flags.GetInt("port") // The flag exists and is an integer.
 	t := suggest.Target{
@@ -43,7 +43,7 @@ func targetOf(flags *pflag.FlagSet) suggest.Target {
 	}
 	t.PassFile = value("pass-file")
 	if dir := value("tls-dir"); dir != "" {
-		t.Files = filesIn(dir)
+		t.Files = FilesIn(dir)
 	}
 	t.TLS = value("tls") == "true" || t.Files != suggest.Files{}
 	return t

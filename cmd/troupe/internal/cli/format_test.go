@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 
 func TestNumberFormatting(t *testing.T) {
 	for n, want := range map[int64]string{-1: "-", 0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
-		if got := formatCount(n); got != want {
+		if got := FormatCount(n); got != want {
 			t.Errorf("formatCount(%d) = %s", n, got)
 		}
 	}
@@ -15,7 +15,7 @@ func TestNumberFormatting(t *testing.T) {
 		-time.Second: "0.0 s", 1500 * time.Millisecond: "1.5 s", time.Minute: "60 s", time.Hour: "60 min",
 		47 * time.Hour: "47 h", 240 * time.Hour: "10 days",
 	} {
-		if got := formatDuration(d); got != want {
+		if got := FormatDuration(d); got != want {
 			t.Errorf("formatDuration(%v) = %s", d, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -12,17 +12,18 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
-// confirmation is the prompt before a destructive operation, and the --yes flag that skips it.
-type confirmation struct{ yes bool }
+// Confirmation is the prompt before a destructive operation, and the --yes flag that skips it.
+type Confirmation struct{ yes bool }
 
-func (c *confirmation) addFlag(cmd *cobra.Command) {
+// AddFlag adds --yes to cmd.
+func (c *Confirmation) AddFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 }
 
 var errNotConfirmed = errors.New("cancelled; nothing was changed")
 
-// confirm returns nil if the user accepts the warning, either with --yes or by typing yes at a terminal.
-func (c *confirmation) confirm(cmd *cobra.Command, warning string) error {
+// Confirm returns nil if the user accepts the warning, either with --yes or by typing yes at a terminal.
+func (c *Confirmation) Confirm(cmd *cobra.Command, warning string) error {
 	if c.yes {
 		return nil
 	}
@@ -31,7 +32,7 @@ func (c *confirmation) confirm(cmd *cobra.Command, warning string) error {
 		return fmt.Errorf("%s\nPass --yes to confirm", warning)
 	}
 	out := cmd.OutOrStdout()
-	fmt.Fprintf(out, "%s\nType yes to continue: ", wrapForTerminal(warning, out))
+	fmt.Fprintf(out, "%s\nType yes to continue: ", WrapForTerminal(warning, out))
 	return readYes(in)
 }
 

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -8,27 +8,28 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-func plural(n int, noun string) string {
+// Plural formats a number with a regular noun, as in "1 shard" and "2 shards".
+func Plural(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// formatBytes formats a size with a decimal unit.
-func formatBytes(n float64) string { return health.FormatBytes(n) }
+// FormatBytes formats a size with a decimal unit.
+func FormatBytes(n float64) string { return health.FormatBytes(n) }
 
-// formatCount formats a number with thousands separators. An unknown (negative) number becomes a dash.
-func formatCount(n int64) string {
+// FormatCount formats a number with thousands separators. An unknown (negative) number becomes a dash.
+func FormatCount(n int64) string {
 	if n < 0 {
 		return "-"
 	}
 	return health.FormatCount(n)
 }
 
-// formatDuration formats a duration in a single unit. A negative duration, which clock skew can cause, is shown as
+// FormatDuration formats a duration in a single unit. A negative duration, which clock skew can cause, is shown as
 // zero.
-func formatDuration(d time.Duration) string {
+func FormatDuration(d time.Duration) string {
 	d = max(d, 0)
 	switch {
 	case d < 10*time.Second:
@@ -43,13 +44,13 @@ func formatDuration(d time.Duration) string {
 	return fmt.Sprintf("%.0f days", d.Hours()/24)
 }
 
-// formatKeys formats a number of keys, which may be control.Unknown.
-func formatKeys(keys int64) string {
+// FormatKeys formats a number of keys, which may be control.Unknown.
+func FormatKeys(keys int64) string {
 	if keys == control.Unknown {
 		return "an unknown number of keys"
 	}
 	if keys == 1 {
 		return "1 key"
 	}
-	return formatCount(keys) + " keys"
+	return FormatCount(keys) + " keys"
 }

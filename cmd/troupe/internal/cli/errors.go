@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -13,66 +13,66 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
-// usageError is an error in the command line. It is printed with the command's usage.
-type usageError struct {
-	cmd  *cobra.Command
-	text string
+// UsageError is an error in the command line. It is printed with the command's usage.
+type UsageError struct {
+	Cmd  *cobra.Command
+	Text string
 }
 
-func (e *usageError) Error() string { return e.text }
+func (e *UsageError) Error() string { return e.Text }
 
-// formatError formats an error for the command-line user.
-func formatError(err error) string {
+// FormatError formats an error for the command-line user.
+func FormatError(err error) string {
 	text := "troupe: " + err.Error() + "\n"
-	var usageErr *usageError
+	var usageErr *UsageError
 	if errors.As(err, &usageErr) {
 		text += fmt.Sprintf("Usage:  %s\nHelp:   %s --help\n",
-			useLine(usageErr.cmd), withProgramName(usageErr.cmd.CommandPath()))
+			useLine(usageErr.Cmd), WithProgramName(usageErr.Cmd.CommandPath()))
 	}
 	return text
 }
 
-// withProgramName replaces the leading "troupe" in a command line with the name by which this program was invoked.
-func withProgramName(line string) string {
+// WithProgramName replaces the leading "troupe" in a command line with the name by which this program was invoked.
+func WithProgramName(line string) string {
 	return terminal.Program() + strings.TrimPrefix(line, "troupe")
 }
 
-// installUsageErrors makes cmd and its subcommands explain invalid arguments and flags. If an invalid value came from
+// InstallUsageErrors makes cmd and its subcommands explain invalid arguments and flags. If an invalid value came from
 // an environment variable or a file, the error names that source.
-func installUsageErrors(cmd *cobra.Command) {
+func InstallUsageErrors(cmd *cobra.Command) {
 	cmd.SetFlagErrorFunc(flagError)
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(c *cobra.Command, args []string) error {
 			if check(c, args) == nil {
 				return nil
 			}
-			return argsError(c, args)
+			return ArgsError(c, args)
 		}
 	}
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(c *cobra.Command, args []string) error { return withOrigins(c.Flags(), run(c, args)) }
 	}
 	for _, sub := range cmd.Commands() {
-		installUsageErrors(sub)
+		InstallUsageErrors(sub)
 	}
 }
 
-// argsError explains what is wrong with the positional arguments.
-func argsError(cmd *cobra.Command, args []string) error {
+// ArgsError explains what is wrong with the positional arguments.
+func ArgsError(cmd *cobra.Command, args []string) error {
 	_, argSyntax, _ := strings.Cut(cmd.Use, " ")
 	switch {
-	case len(args) > 1 && (!cmd.HasParent() || argSyntax == "[FILE]") && optionalConfigFile(cmd, args[:1]) == nil:
-		return &usageError{
+	case len(args) > 1 && (!cmd.HasParent() || argSyntax == "[FILE]") && OptionalConfigFile(cmd, args[:1]) == nil:
+		return &UsageError{
 			cmd, terminal.Quote(args[1]) + ": expected only one file; quote a flag value that contains spaces",
 		}
 	case argSyntax == "[FILE]":
-		return &usageError{cmd, terminal.Quote(args[0]) + ": node accepts only flags and a configuration file"}
+		return &UsageError{cmd, terminal.Quote(args[0]) + ": node accepts only flags and a configuration file"}
 	case cmd.HasSubCommands():
-		return &usageError{cmd, "unknown command " + terminal.Quote(args[0]) + suggestCommand(cmd, args[0])}
+		return &UsageError{cmd, "unknown command " + terminal.Quote(args[0]) + SuggestCommand(cmd, args[0])}
 	case argSyntax == "":
-		return &usageError{cmd, terminal.Quote(args[0]) + ": " + cmd.Name() + " accepts only flags"}
+		return &UsageError{cmd, terminal.Quote(args[0]) + ": " + cmd.Name() + " accepts only flags"}
 	}
-	return &usageError{cmd, cmd.Name() + ": expected " + argSyntax}
+	return &UsageError{cmd, cmd.Name() + ": expected " + argSyntax}
 }
 
 // missingCommands holds advice for the commands that users may expect, but that do not exist.
@@ -88,17 +88,17 @@ var flagSynonyms = map[string]string{
 	"copies": "replication-factor",
 }
 
-// closestFlag returns the name of the flag that an unknown name most likely stands for, or "".
-func closestFlag(flags *pflag.FlagSet, name string) string {
+// ClosestFlag returns the name of the flag that an unknown name most likely stands for, or "".
+func ClosestFlag(flags *pflag.FlagSet, name string) string {
 	if synonym := flagSynonyms[name]; synonym != "" && flags.Lookup(synonym) != nil {
 		return synonym
 	}
 	return terminal.Closest(name, flagNames(flags))
 }
 
-// suggestCommand returns a suggestion for a mistyped command. It also searches nested commands, so that `troupe status`
+// SuggestCommand returns a suggestion for a mistyped command. It also searches nested commands, so that `troupe status`
 // suggests `troupe cluster status`.
-func suggestCommand(cmd *cobra.Command, word string) string {
+func SuggestCommand(cmd *cobra.Command, word string) string {
 	if advice := missingCommands[word]; advice != "" {
 		return ": " + advice
 	}
@@ -125,26 +125,26 @@ func flagError(cmd *cobra.Command, err error) error {
 	case errors.As(err, &missingErr) && missingErr.GetSpecifiedShortnames() == "h":
 		return pflag.ErrHelp
 	case errors.Is(err, errNoHost):
-		return &usageError{cmd, errNoHost.Error()}
+		return &UsageError{cmd, errNoHost.Error()}
 	case errors.As(err, &unknownErr) && unknownErr.GetSpecifiedShortnames() != "":
-		return &usageError{cmd, "unknown flag -" + unknownErr.GetSpecifiedShortnames()}
+		return &UsageError{cmd, "unknown flag -" + unknownErr.GetSpecifiedShortnames()}
 	case errors.As(err, &unknownErr):
 		name := unknownErr.GetSpecifiedName()
 		text := "unknown flag --" + name
-		if found := closestFlag(cmd.Flags(), name); found != "" {
+		if found := ClosestFlag(cmd.Flags(), name); found != "" {
 			text += ": did you mean --" + found + "?"
 		}
-		return &usageError{cmd, text}
+		return &UsageError{cmd, text}
 	case errors.As(err, &valueErr):
-		return &usageError{
+		return &UsageError{
 			cmd, fmt.Sprintf("--%s %s: %s", valueErr.GetFlag().Name, terminal.Quote(valueErr.GetValue()),
-				expectedValue(valueErr.GetFlag(), valueErr.Unwrap())),
+				ExpectedValue(valueErr.GetFlag(), valueErr.Unwrap())),
 		}
 	case errors.As(err, &missingErr):
 		placeholder, _ := pflag.UnquoteUsage(missingErr.GetFlag())
-		return &usageError{cmd, fmt.Sprintf("--%s: missing %s", missingErr.GetFlag().Name, placeholder)}
+		return &UsageError{cmd, fmt.Sprintf("--%s: missing %s", missingErr.GetFlag().Name, placeholder)}
 	}
-	return &usageError{cmd, err.Error()}
+	return &UsageError{cmd, err.Error()}
 }
 
 func flagNames(flags *pflag.FlagSet) (names []string) {
@@ -152,9 +152,9 @@ func flagNames(flags *pflag.FlagSet) (names []string) {
 	return names
 }
 
-// expectedValue describes the values that f accepts, for use in a parse error. For a custom flag type it returns the
+// ExpectedValue describes the values that f accepts, for use in a parse error. For a custom flag type it returns the
 // text of err.
-func expectedValue(f *pflag.Flag, err error) string {
+func ExpectedValue(f *pflag.Flag, err error) string {
 	switch f.Value.Type() {
 	case "int", "uint64", "intSlice":
 		return "expected a whole number"
@@ -168,8 +168,8 @@ func expectedValue(f *pflag.Flag, err error) string {
 	return err.Error()
 }
 
-// envName returns the name of a flag's environment variable.
-func envName(flag string) string {
+// EnvName returns the name of a flag's environment variable.
+func EnvName(flag string) string {
 	return "TROUPE_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
@@ -188,9 +188,9 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 	// A socket takes precedence over an address, so its variable must yield to an address on the command line.
 	hasAddress := slices.ContainsFunc([]string{"host", "port", "uri"}, flags.Changed)
 	flags.VisitAll(func(f *pflag.Flag) {
-		value := os.Getenv(envName(f.Name))
+		value := os.Getenv(EnvName(f.Name))
 		isServiceAddr := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
-		if _, noEnv := f.Annotations[noEnvAnnotation]; noEnv || f.Changed || value == "" || firstErr != nil ||
+		if _, noEnv := f.Annotations[NoEnvAnnotation]; noEnv || f.Changed || value == "" || firstErr != nil ||
 			isServiceAddr || f.Name == "socket" && hasAddress ||
 			f.Name == "help" || f.Name == "version" {
 			return // "version" is skipped because container images may set TROUPE_VERSION
@@ -198,9 +198,9 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 		if err := flags.Set(f.Name, value); err != nil {
 			var invalid *pflag.InvalidValueError
 			if errors.As(err, &invalid) {
-				err = errors.New(expectedValue(f, invalid.Unwrap()))
+				err = errors.New(ExpectedValue(f, invalid.Unwrap()))
 			}
-			firstErr = fmt.Errorf("environment variable %s=%s: %w", envName(f.Name), terminal.Quote(value), err)
+			firstErr = fmt.Errorf("environment variable %s=%s: %w", EnvName(f.Name), terminal.Quote(value), err)
 			return
 		}
 		_ = flags.SetAnnotation(f.Name, fromEnvAnnotation, nil) // the flag exists
@@ -220,9 +220,9 @@ func withOrigins(flags *pflag.FlagSet, err error) error {
 			return
 		}
 		if setInEnvironment(f) {
-			variables = append(variables, envName(f.Name))
+			variables = append(variables, EnvName(f.Name))
 		}
-		lines = append(lines, f.Annotations[fromFileAnnotation]...)
+		lines = append(lines, f.Annotations[FromFileAnnotation]...)
 	})
 	if len(variables) > 0 {
 		err = fmt.Errorf("%w (from the environment: %s)", err, strings.Join(variables, ", "))
@@ -233,15 +233,15 @@ func withOrigins(flags *pflag.FlagSet, err error) error {
 	return err
 }
 
-// noEnvAnnotation marks a flag that has no environment variable.
-const noEnvAnnotation = "troupe_no_env"
+// NoEnvAnnotation marks a flag that has no environment variable.
+const NoEnvAnnotation = "troupe_no_env"
 
-// fromFileAnnotation marks a flag whose value came from the configuration file. It holds the file name and line number.
-const fromFileAnnotation = "troupe_from_file"
+// FromFileAnnotation marks a flag whose value came from the configuration file. It holds the file name and line number.
+const FromFileAnnotation = "troupe_from_file"
 
-// optionalConfigFile validates a node's positional arguments. An argument that does not look like a file is treated as
+// OptionalConfigFile validates a node's positional arguments. An argument that does not look like a file is treated as
 // a mistyped command.
-func optionalConfigFile(cmd *cobra.Command, args []string) error {
+func OptionalConfigFile(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
 		if info, err := os.Stat(args[0]); strings.ContainsAny(args[0], "./") || err == nil && !info.IsDir() {
 			return nil
