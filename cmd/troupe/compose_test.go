@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
 )
 
 // TestComposeFileFlags checks that a node accepts the flags in the Compose file. It does not run Docker.
@@ -18,7 +20,7 @@ func TestComposeFileFlags(t *testing.T) {
 		t.Fatalf("found %d commands, want one for each of three nodes", len(commands))
 	}
 	for _, command := range commands {
-		if err := nodeCommand().ParseFlags(strings.Fields(command[1])); err != nil {
+		if err := nodecmd.NodeCommand().ParseFlags(strings.Fields(command[1])); err != nil {
 			t.Errorf("%s: %v", command[1], err)
 		}
 	}
@@ -28,7 +30,7 @@ func TestComposeFileFlags(t *testing.T) {
 	}
 	for _, variable := range regexp.MustCompile(`TROUPE_([A-Z_]+):`).FindAllStringSubmatch(string(text), -1) {
 		name := strings.ToLower(strings.ReplaceAll(variable[1], "_", "-"))
-		if nodeCommand().Flag(name) == nil && status.Flag(name) == nil {
+		if nodecmd.NodeCommand().Flag(name) == nil && status.Flag(name) == nil {
 			t.Errorf("TROUPE_%s does not correspond to a flag", variable[1])
 		}
 	}

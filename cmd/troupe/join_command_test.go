@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -30,11 +31,11 @@ func TestJoinOptionsMatchTheMembers(t *testing.T) {
 			"--bind 0.0.0.0 --advertise ADDRESS --port 7000 --maxmemory 1gb --insecure " +
 				"--cluster-secret-file SECRET_FILE"},
 	} {
-		cmd := nodeCommand()
+		cmd := nodecmd.NodeCommand()
 		if err := cmd.ParseFlags(strings.Fields(tc.flags)); err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(joinOptions(cmd.Flags(), tc.loopback)(tc.members), " "); got != tc.want {
+		if got := strings.Join(nodecmd.JoinOptions(cmd.Flags(), tc.loopback)(tc.members), " "); got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.flags, got, tc.want)
 		}
 	}

@@ -12,11 +12,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
+	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
 	"github.com/troupedb/troupe/gateway/version"
 )
 
 func main() {
-	hideSecretArgs(os.Args)
+	nodecmd.HideSecretArgs(os.Args)
 	// A node that is handing off its data must survive a closed output pipe, as when Ctrl-C also kills tee.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(context.Background(), cli.ShutdownSignals()...)
@@ -34,7 +35,7 @@ func main() {
 		}
 		if !errors.Is(err, context.Canceled) {
 			out := cmd.ErrOrStderr()
-			message := hideURLCredentials(cli.FormatError(err), append(os.Environ(), os.Args...))
+			message := nodecmd.HideURLCredentials(cli.FormatError(err), append(os.Environ(), os.Args...))
 			fmt.Fprint(out, cli.WrapForTerminal(message, out))
 		}
 		os.Exit(1)
@@ -53,7 +54,7 @@ func isClosedOutput(err error) bool {
 
 // rootCommand returns the `troupe` command. Without a subcommand it behaves like `troupe node`.
 func rootCommand() *cobra.Command {
-	node := nodeCommand()
+	node := nodecmd.NodeCommand()
 	cmd := &cobra.Command{
 		Use:           "troupe",
 		Short:         "A distributed, Redis-compatible data store",
@@ -67,7 +68,7 @@ func rootCommand() *cobra.Command {
 	cmd.Flags().AddFlagSet(node.Flags())
 	cmd.Flags().BoolP("version", "v", false, "print the version")
 	cmd.AddCommand(
-		node, devCommand(),
+		node, nodecmd.DevCommand(),
 		clusterCommand(), topCommand(), metricsCommand(), diagnoseCommand(),
 		importCommand(), backupCommand(), restoreCommand(), standbyCommand(),
 		repairCommand(),

@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
+	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
 )
 
 // Invalid flags and combinations are rejected with a specific message.
@@ -58,7 +59,7 @@ func usedPort(t *testing.T) string {
 
 // Every cluster flag can be set from the environment.
 func TestClusterFlagsFromEnvironment(t *testing.T) {
-	cmd := nodeCommand()
+	cmd := nodecmd.NodeCommand()
 	for _, flag := range []string{
 		"cluster", "name", "zone", "dir", "advertise", "cluster-secret", "tls-cert", "tls-key", "tls-ca",
 	} {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
+	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
 	"github.com/troupedb/troupe/gateway/config"
 )
 
@@ -33,7 +34,7 @@ func TestConfigurationReference(t *testing.T) {
 	if !found {
 		t.Fatalf("%s lacks the line %q", referencePath, referenceMarker)
 	}
-	node := nodeCommand()
+	node := nodecmd.NodeCommand()
 	want := flagReference(node) + settingReference(t, node.Flags())
 	if got == want {
 		return
@@ -80,9 +81,10 @@ func settingReference(t *testing.T, flags *pflag.FlagSet) string {
 			label += ", " + codeSpan(alias)
 		}
 		value, scope, mutable := codeSpan(s.Default), "cluster", "yes"
-		// A flag that is not a settingFlag has its own default, which overrides the setting's default at startup.
+		// A flag that is not a nodecmd.SettingFlag has its own default, which overrides the setting's default at
+		// startup.
 		f := flags.Lookup(name)
-		if _, isSettingFlag := f.Value.(settingFlag); !isSettingFlag {
+		if _, isSettingFlag := f.Value.(nodecmd.SettingFlag); !isSettingFlag {
 			value = "see " + codeSpan("--"+f.Name)
 		}
 		if s.PerNode {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
+	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
 	"github.com/troupedb/troupe/gateway"
 )
 
@@ -88,7 +89,7 @@ func TestHideSecretArgs(t *testing.T) {
 	} {
 		visible := strings.Clone(c.arg) // A constant cannot be overwritten.
 		args := []string{c.previous, visible}
-		hideSecretArgs(args)
+		nodecmd.HideSecretArgs(args)
 		if visible != c.want || args[1] != c.arg {
 			t.Errorf("%s %s: ps shows %q and the program gets %q, want %q", c.previous, c.arg, visible, args[1], c.want)
 		}

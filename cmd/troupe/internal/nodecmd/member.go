@@ -1,4 +1,4 @@
-package main
+package nodecmd
 
 import (
 	"cmp"
@@ -139,7 +139,7 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	if !loopback && !m.insecure && c.TLS == nil {
 		return errTLSRequired
 	}
-	c.JoinOptions = joinOptions(cmd.Flags(), loopback)
+	c.JoinOptions = JoinOptions(cmd.Flags(), loopback)
 	cfg.Cluster = &c
 	// Setting both --gossip-port and --join turns off discovery by other nodes on this machine.
 	c.Discoverable = len(c.Join) == 0 || !cmd.Flags().Changed("gossip-port")

@@ -1,4 +1,4 @@
-package main
+package nodecmd
 
 import (
 	"context"
@@ -42,12 +42,12 @@ type devPorts struct {
 	console     int // 0 disables the consoles
 }
 
-// devCommand returns `troupe dev`, which runs all nodes of a cluster as child processes.
-func devCommand() *cobra.Command {
+// DevCommand returns `troupe dev`, which runs all nodes of a cluster as child processes.
+func DevCommand() *cobra.Command {
 	var nodes int
 	var ports devPorts
 	var dir string
-	node := nodeCommand()
+	node := NodeCommand()
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Start a local development cluster in this terminal",

@@ -1,4 +1,4 @@
-package main
+package nodecmd
 
 import (
 	"cmp"
@@ -59,9 +59,9 @@ var (
 	userRules = regexp.MustCompile(`(?s)^\s*\S+\s(.*)`)
 )
 
-// hideURLCredentials removes the credentials of any URL in args from an error message. Many errors quote a misplaced
+// HideURLCredentials removes the credentials of any URL in args from an error message. Many errors quote a misplaced
 // argument, such as a URL where a file is expected, or only the value of an argument of the form NAME=VALUE.
-func hideURLCredentials(message string, args []string) string {
+func HideURLCredentials(message string, args []string) string {
 	var values []string
 	for _, arg := range args {
 		_, value, _ := strings.Cut(arg, "=")
@@ -106,13 +106,13 @@ func secretSpan(previous, arg string) (start, end int) {
 	return 0, 0
 }
 
-// hideSecretArgs overwrites the secrets in args, which is the command line, because ps shows it to every user. The
+// HideSecretArgs overwrites the secrets in args, which is the command line, because ps shows it to every user. The
 // strings in os.Args point into the memory that ps reads, so each is replaced with a copy before the original is
 // overwritten.
 //
 // A secret is still visible for the few milliseconds before this function runs, and its length stays visible
 // afterwards. Passing the secret in a file or an environment variable avoids both leaks.
-func hideSecretArgs(args []string) {
+func HideSecretArgs(args []string) {
 	for i := 1; i < len(args); i++ {
 		original := args[i]
 		start, end := secretSpan(args[i-1], original)

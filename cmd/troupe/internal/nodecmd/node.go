@@ -1,4 +1,4 @@
-package main
+package nodecmd
 
 import (
 	"cmp"
@@ -50,7 +50,8 @@ const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM
 	"Flags can also be set as environment variables, such as TROUPE_GOSSIP_PORT for --gossip-port. Flags override\n" +
 	"variables, and variables override the file."
 
-func nodeCommand() *cobra.Command {
+// NodeCommand returns `troupe node`.
+func NodeCommand() *cobra.Command {
 	cfg := server.DefaultConfig()
 	cfg.Settings = map[string]string{}
 	n := &nodeOptions{cfg: &cfg, appendOnly: true}

@@ -1,4 +1,4 @@
-package main
+package nodecmd
 
 import (
 	"net"
@@ -21,9 +21,9 @@ type joinTemplate struct {
 	loopback bool              // other nodes reach this node through a loopback address
 }
 
-// joinOptions returns the function for server.ClusterConfig.JoinOptions, given the flags of a node. loopback is true if
+// JoinOptions returns the function for server.ClusterConfig.JoinOptions, given the flags of a node. loopback is true if
 // other nodes reach that node through a loopback address.
-func joinOptions(flags *pflag.FlagSet, loopback bool) func(suggest.Members) []string {
+func JoinOptions(flags *pflag.FlagSet, loopback bool) func(suggest.Members) []string {
 	t := &joinTemplate{values: map[string]string{}, given: map[string]string{}, loopback: loopback}
 	flags.VisitAll(func(f *pflag.Flag) {
 		t.values[f.Name] = f.Value.String()

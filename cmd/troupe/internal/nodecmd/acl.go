@@ -1,4 +1,4 @@
-package main
+package nodecmd
 
 import (
 	"cmp"
@@ -13,16 +13,16 @@ import (
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
-// settingFlag is a flag that sets the initial value of the setting with the same name.
-type settingFlag struct {
+// SettingFlag is a flag that sets the initial value of the setting with the same name.
+type SettingFlag struct {
 	cfg  *server.Config
 	name string
 }
 
-func (s settingFlag) String() string { return s.cfg.Settings[s.name] }
-func (settingFlag) Type() string     { return "string" }
+func (s SettingFlag) String() string { return s.cfg.Settings[s.name] }
+func (SettingFlag) Type() string     { return "string" }
 
-func (s settingFlag) Set(text string) error {
+func (s SettingFlag) Set(text string) error {
 	if problem := config.Validate(s.name, text); problem != "" {
 		return errors.New(problem)
 	}
@@ -37,7 +37,7 @@ func (s settingFlag) Set(text string) error {
 // its help text.
 func addSettings(f *pflag.FlagSet, cfg *server.Config, heading string, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
-		f.Var(settingFlag{cfg, pairs[i]}, pairs[i], pairs[i+1])
+		f.Var(SettingFlag{cfg, pairs[i]}, pairs[i], pairs[i+1])
 		cli.SetSection(f, heading, pairs[i])
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package nodecmd
 
 import (
 	"cmp"
@@ -63,7 +63,7 @@ func addOtherSettings(f *pflag.FlagSet, cfg *server.Config) {
 	})
 	for _, s := range config.All() {
 		if f.Lookup(s.Name) == nil {
-			f.VarPF(settingFlag{cfg, s.Name}, s.Name, "", "`value`").Hidden = true
+			f.VarPF(SettingFlag{cfg, s.Name}, s.Name, "", "`value`").Hidden = true
 		}
 	}
 	addForeignFlags(f)

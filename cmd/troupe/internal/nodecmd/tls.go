@@ -1,4 +1,4 @@
-package main
+package nodecmd
 
 import (
 	"cmp"
@@ -53,7 +53,7 @@ func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	for name, file := range map[string]string{
 		"tls-cert-file": cli.CertFile, "tls-key-file": cli.KeyFile, "tls-ca-cert-file": cli.ClientCAFile,
 	} {
-		err = cmp.Or(err, settingFlag{cfg, name}.Set(cmp.Or(cfg.Settings[name], path(file))))
+		err = cmp.Or(err, SettingFlag{cfg, name}.Set(cmp.Or(cfg.Settings[name], path(file))))
 	}
 	cfg.TLSOnly = cmp.Or(cfg.Settings["tls-port"], "0") == "0"
 	return err
