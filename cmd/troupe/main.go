@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
+	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd"
 	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
 	"github.com/troupedb/troupe/gateway/version"
 )
@@ -69,7 +70,7 @@ func rootCommand() *cobra.Command {
 	cmd.Flags().BoolP("version", "v", false, "print the version")
 	cmd.AddCommand(
 		node, nodecmd.DevCommand(),
-		clusterCommand(), topCommand(), metricsCommand(), diagnoseCommand(),
+		clustercmd.ClusterCommand(), clustercmd.TopCommand(), clustercmd.MetricsCommand(), clustercmd.DiagnoseCommand(),
 		importCommand(), backupCommand(), restoreCommand(), standbyCommand(),
 		repairCommand(),
 		certCommand(), benchCommand(), versionCommand(),

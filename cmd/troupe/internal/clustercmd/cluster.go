@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"cmp"
@@ -19,8 +19,8 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 )
 
-// clusterCommand returns `troupe cluster`. Its subcommands can connect to any node.
-func clusterCommand() *cobra.Command {
+// ClusterCommand returns `troupe cluster`. Its subcommands can connect to any node.
+func ClusterCommand() *cobra.Command {
 	node := &cli.NodeClient{}
 	cmd := &cobra.Command{
 		Use:   "cluster",

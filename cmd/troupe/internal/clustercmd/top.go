@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"cmp"
@@ -21,7 +21,8 @@ import (
 // topRows is the number of commands and keys that `troupe top` shows.
 const topRows = 8
 
-func topCommand() *cobra.Command {
+// TopCommand returns `troupe top`.
+func TopCommand() *cobra.Command {
 	node := &cli.NodeClient{}
 	cmd := &cobra.Command{
 		Use:   "top",

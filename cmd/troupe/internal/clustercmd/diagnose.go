@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"archive/tar"
@@ -31,7 +31,8 @@ import (
 // to the node that was asked.
 const maxDiagnosedAtOnce = 8
 
-func diagnoseCommand() *cobra.Command {
+// DiagnoseCommand returns `troupe diagnose`.
+func DiagnoseCommand() *cobra.Command {
 	d := &diagnosis{}
 	cmd := &cobra.Command{
 		Use:   "diagnose [FILE]",

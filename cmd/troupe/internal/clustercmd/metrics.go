@@ -1,12 +1,12 @@
-package main
+package clustercmd
 
 import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
 )
 
-// metricsCommand returns `troupe metrics`, which does not connect to a node.
-func metricsCommand() *cobra.Command {
+// MetricsCommand returns `troupe metrics`, which does not connect to a node.
+func MetricsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "metrics",
 		Short: "Print a Grafana dashboard or Prometheus alerting rules",
