@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd"
+	"github.com/troupedb/troupe/cmd/troupe/internal/datacmd"
 	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
 	"github.com/troupedb/troupe/gateway/version"
 )
@@ -71,8 +72,8 @@ func rootCommand() *cobra.Command {
 	cmd.AddCommand(
 		node, nodecmd.DevCommand(),
 		clustercmd.ClusterCommand(), clustercmd.TopCommand(), clustercmd.MetricsCommand(), clustercmd.DiagnoseCommand(),
-		importCommand(), backupCommand(), restoreCommand(), standbyCommand(),
-		repairCommand(),
+		datacmd.ImportCommand(), datacmd.BackupCommand(), datacmd.RestoreCommand(), datacmd.StandbyCommand(),
+		datacmd.RepairCommand(),
 		certCommand(), benchCommand(), versionCommand(),
 	)
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return cli.ResolveFlags(c) }

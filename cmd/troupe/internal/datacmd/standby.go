@@ -1,4 +1,4 @@
-package main
+package datacmd
 
 import (
 	"encoding/json"
@@ -17,7 +17,8 @@ import (
 // promotionTimeout is how long `standby promote` waits while the standby applies the remaining points.
 const promotionTimeout = time.Hour
 
-func standbyCommand() *cobra.Command {
+// StandbyCommand returns `troupe standby`.
+func StandbyCommand() *cobra.Command {
 	node := &cli.NodeClient{}
 	cmd := &cobra.Command{
 		Use:   "standby",

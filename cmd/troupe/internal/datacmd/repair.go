@@ -1,4 +1,4 @@
-package main
+package datacmd
 
 import (
 	"errors"
@@ -14,7 +14,8 @@ import (
 const repairWarning = "A repair permanently discards the acknowledged writes in the unreadable part, even if a " +
 	"replica still has them, and no alert reports the loss.\n" + lifecycle.UseReplicaAdvice
 
-func repairCommand() *cobra.Command {
+// RepairCommand returns `troupe repair`.
+func RepairCommand() *cobra.Command {
 	var confirmer cli.Confirmation
 	var dir string
 	cmd := &cobra.Command{

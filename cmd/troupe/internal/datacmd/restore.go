@@ -1,4 +1,4 @@
-package main
+package datacmd
 
 import (
 	"cmp"
@@ -38,7 +38,8 @@ type restoreRun struct {
 	confirm     func(warning string) error
 }
 
-func restoreCommand() *cobra.Command {
+// RestoreCommand returns `troupe restore`.
+func RestoreCommand() *cobra.Command {
 	node, r := &cli.NodeClient{}, &restoreRun{}
 	var confirmer cli.Confirmation
 	cmd := &cobra.Command{

@@ -1,4 +1,4 @@
-package main
+package datacmd
 
 import (
 	"context"
@@ -27,7 +27,8 @@ var restoreOnlyFlags = []string{"merge", "overwrite", "slots"}
 var errImportCannotMerge = errors.New("an import replaces all keys, so it has no --merge, --overwrite or --slots; " +
 	"pass these flags to `troupe restore FILE` instead, once for each RDB file")
 
-func importCommand() *cobra.Command {
+// ImportCommand returns `troupe import`.
+func ImportCommand() *cobra.Command {
 	node := &cli.NodeClient{}
 	var confirmer cli.Confirmation
 	cmd := &cobra.Command{

@@ -1,4 +1,4 @@
-package main
+package datacmd
 
 import (
 	"bufio"
@@ -28,7 +28,8 @@ import (
 // backupStatusInterval is how often a backup checks for unavailable shards while it waits for its snapshot.
 const backupStatusInterval = 5 * time.Second
 
-func backupCommand() *cobra.Command {
+// BackupCommand returns `troupe backup`.
+func BackupCommand() *cobra.Command {
 	node, b := &cli.NodeClient{}, backupRun{}
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
