@@ -1,4 +1,4 @@
-package main
+package certcmd
 
 import (
 	"cmp"
@@ -45,7 +45,8 @@ If a node has missed a step, copy the current directories to all nodes. They cat
 // authorityDir is the subdirectory that holds the certificate authorities.
 const authorityDir = "authority"
 
-func certCommand() *cobra.Command {
+// CertCommand returns `troupe cert`.
+func CertCommand() *cobra.Command {
 	var out string
 	var clients []string
 	var r rotation
