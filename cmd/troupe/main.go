@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/cmd/troupe/internal/benchcmd"
 	"github.com/troupedb/troupe/cmd/troupe/internal/certcmd"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd"
@@ -75,7 +76,7 @@ func rootCommand() *cobra.Command {
 		clustercmd.ClusterCommand(), clustercmd.TopCommand(), clustercmd.MetricsCommand(), clustercmd.DiagnoseCommand(),
 		datacmd.ImportCommand(), datacmd.BackupCommand(), datacmd.RestoreCommand(), datacmd.StandbyCommand(),
 		datacmd.RepairCommand(),
-		certcmd.CertCommand(), benchCommand(), versionCommand(),
+		certcmd.CertCommand(), benchcmd.BenchCommand(), versionCommand(),
 	)
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return cli.ResolveFlags(c) }
 	cmd.CompletionOptions.HiddenDefaultCmd = true

@@ -1,4 +1,4 @@
-package main
+package benchcmd
 
 import (
 	"context"
@@ -42,7 +42,8 @@ second, for observing a cluster during a failover or a rebalance.
 
 The server must be empty. The benchmark writes keys and deletes them at the end.`
 
-func benchCommand() *cobra.Command {
+// BenchCommand returns `troupe bench`.
+func BenchCommand() *cobra.Command {
 	cfg := load.DefaultConfig()
 	var host string
 	var port int
