@@ -29,7 +29,6 @@ import (
 	"github.com/troupedb/troupe/gateway/node/watchdog"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/pubsub"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
@@ -185,7 +184,7 @@ func (n *Node) assembleServices(cfg *Config) {
 
 // onFlushAll implements saga.Env.OnFlushAll.
 func (n *Node) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
-	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(redisync.RoleUpstream) {
+	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(session.RoleUpstream) {
 		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old keys.
 	}
 	return n.saver.OnFlushAll()

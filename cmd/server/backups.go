@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"log/slog"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/archiver"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -25,7 +25,7 @@ func (n *Node) following() bool { return n.Server.Admission.Limits().Replication
 // loadingImport reports whether an import or a standby has loaded only some of its keys.
 func (n *Node) loadingImport() bool {
 	upstream := n.Server.Admission.Limits().Replication.Upstream
-	return upstream != nil && upstream.State == redisync.UpstreamLoading
+	return upstream != nil && upstream.State == admission.UpstreamLoading
 }
 
 // archivedState returns what a restore point holds besides the keys.

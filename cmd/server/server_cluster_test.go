@@ -15,7 +15,6 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -371,7 +370,7 @@ func TestStopIsRefusedWhileImportLoads(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 16, false)
 	limits := *nodes[0].Server.Admission.Limits()
-	limits.Upstream = &redisync.Upstream{Node: 2, State: redisync.UpstreamLoading}
+	limits.Upstream = &admission.Upstream{Node: 2, State: admission.UpstreamLoading}
 	nodes[0].Server.Admission.SetLimits(&limits)
 	err := clients[0].Do(t.Context(), "TROUPE", "STOP", "YES").Err()
 	if err == nil || !strings.Contains(err.Error(), "an import is replacing") {

@@ -4,7 +4,6 @@ import (
 	"crypto/x509"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -13,7 +12,7 @@ import (
 // SET replaces it as a whole.
 type Limits struct {
 	Access
-	redisync.Replication
+	Replication
 	MaxClients    int
 	MaxBulk       int64 // proto-max-bulk-len
 	MaxQuery      int64 // client-query-buffer-limit

@@ -6,22 +6,22 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
 )
 
 // These internal settings distribute the source and state of an import or a standby to all nodes.
 const (
-	Upstream = "master" // a redisync.Upstream as JSON, or empty
-	// UpstreamState holds the import's ID, a redisync.UpstreamState and a nonce, separated by spaces. It is a separate
+	Upstream = "master" // a admission.Upstream as JSON, or empty
+	// UpstreamState holds the import's ID, a admission.UpstreamState and a nonce, separated by spaces. It is a separate
 	// setting so that a delayed state update cannot restore an import that has been stopped.
 	UpstreamState = "master-state"
 )
 
-func (s *Store) replication() redisync.Replication {
+func (s *Store) replication() admission.Replication {
 	seconds := func(name string) time.Duration {
 		return time.Duration(min(s.number(name), math.MaxInt32)) * time.Second
 	}
-	return redisync.Replication{
+	return admission.Replication{
 		MinReplicas: s.minReplicas(), Upstream: s.upstream(), MasterUser: s.text("masteruser"),
 		MasterAuth: s.text("masterauth"),
 		PingPeriod: seconds("repl-ping-replica-period"), Timeout: seconds("repl-timeout"),
@@ -31,8 +31,8 @@ func (s *Store) replication() redisync.Replication {
 	}
 }
 
-func (s *Store) upstream() *redisync.Upstream {
-	upstream := &redisync.Upstream{State: redisync.UpstreamDown}
+func (s *Store) upstream() *admission.Upstream {
+	upstream := &admission.Upstream{State: admission.UpstreamDown}
 	if json.Unmarshal([]byte(s.text(Upstream)), upstream) != nil {
 		return nil
 	}
@@ -43,21 +43,21 @@ func (s *Store) upstream() *redisync.Upstream {
 }
 
 func (s *Store) incompleteImport() string {
-	if id, state := ParseUpstreamState(s.text(UpstreamState)); state == redisync.UpstreamLoading {
+	if id, state := ParseUpstreamState(s.text(UpstreamState)); state == admission.UpstreamLoading {
 		return id
 	}
 	return ""
 }
 
 // FormatUpstreamState returns a value for the setting UpstreamState.
-func FormatUpstreamState(id string, state redisync.UpstreamState, nonce string) string {
+func FormatUpstreamState(id string, state admission.UpstreamState, nonce string) string {
 	return id + " " + string(state) + " " + nonce
 }
 
 // ParseUpstreamState parses the setting UpstreamState. Both results are empty if no state has been reported.
-func ParseUpstreamState(value string) (id string, state redisync.UpstreamState) {
+func ParseUpstreamState(value string) (id string, state admission.UpstreamState) {
 	if fields := strings.Fields(value); len(fields) > 1 {
-		return fields[0], redisync.UpstreamState(fields[1])
+		return fields[0], admission.UpstreamState(fields[1])
 	}
 	return "", ""
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/latch"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -85,7 +84,7 @@ func isImported(s *session.Session, tx *saga.Tx) bool {
 	if tx != nil { // The session may be on another node.
 		return tx.Call.Limits == engine.Unlimited
 	}
-	return s.Link.Is(redisync.RoleUpstream)
+	return s.Link.Is(session.RoleUpstream)
 }
 
 // publishOnCommit publishes a message when its transaction or script commits, and makes the reply wait for it.

@@ -3,8 +3,6 @@ package session
 import (
 	"cmp"
 	"slices"
-
-	"github.com/troupedb/troupe/gateway/redisync"
 )
 
 // EntryBytes is the approximate overhead of a subscription, watched key or tracked prefix, excluding its name.
@@ -29,7 +27,7 @@ func (i *ClientInfo) Bytes() int64 {
 // limitedBytes returns the bytes that count toward maxmemory-clients, given the size of the client's unsent output.
 // Replication links to Redis servers do not count, because they have their own limits.
 func (i *ClientInfo) limitedBytes(unsent int) int64 {
-	if !i.Link.Is(redisync.RoleClient) {
+	if !i.Link.Is(RoleClient) {
 		return 0
 	}
 	return i.Bytes() + int64(unsent-i.Unsent)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/router"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -151,7 +150,7 @@ const (
 // hasRoomForRequest reports whether the node has enough memory for a request of size bytes. Other types count twice as
 // much as strings, because they cannot adopt an argument, and encode it again for the log.
 func (s *Session) hasRoomForRequest(info *command.Info, size int) bool {
-	if s.Link.Is(redisync.RoleUpstream) {
+	if s.Link.Is(RoleUpstream) {
 		return true // The upstream server has already executed the command.
 	}
 	if info.Flags&command.Write != 0 && info.Group != command.GroupString {
@@ -195,7 +194,7 @@ func (s *Session) prepareCall(call *saga.Call, out *reply.Writer) {
 	if s.User.Restricted {
 		call.User = s.User
 	}
-	if s.Link.Is(redisync.RoleUpstream) {
+	if s.Link.Is(RoleUpstream) {
 		// The upstream server has already executed the command, so it must not be refused.
 		call.Limits = engine.Unlimited
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
@@ -27,7 +26,7 @@ func (s *Session) endIteration() {
 
 // enforceLimits closes the connection if it has too much unsent output, and otherwise accounts for its memory.
 func (s *Session) enforceLimits() {
-	if !s.Link.Is(redisync.RoleClient) {
+	if !s.Link.Is(RoleClient) {
 		return // a downstream server's pending output is limited in its replication stream
 	}
 	class := admission.ClassNormal
@@ -116,7 +115,7 @@ func (s *Session) mayWriteToFullDisk(info *command.Info, args [][]byte) bool {
 // lacksCoverage reports whether cluster-require-full-coverage restricts this session now. It never restricts an import,
 // because the upstream server has already executed the commands.
 func (s *Session) lacksCoverage() bool {
-	return s.Server.Admission.LacksCoverage(s.input.settings) && !s.Link.Is(redisync.RoleUpstream)
+	return s.Server.Admission.LacksCoverage(s.input.settings) && !s.Link.Is(RoleUpstream)
 }
 
 // checkCoverage returns an error if cluster-require-full-coverage forbids the command now, and "" otherwise. As in
@@ -214,7 +213,7 @@ func (srv *Server) ReapIdle(now int64) {
 				s.Conn.Close()
 			}
 			if s.input.lastActive < oldest && s.blocked == nil && s.Subs == 0 && !s.Monitors &&
-				s.Link.Is(redisync.RoleClient) {
+				s.Link.Is(RoleClient) {
 				s.Conn.Close()
 			}
 			s.enforceLimits()

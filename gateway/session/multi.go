@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -51,7 +50,7 @@ func (s *Session) enqueue(info *command.Info, args [][]byte) {
 	if !q.failed {
 		q.add(info, args)
 	}
-	if q.size() > s.input.limits.MaxQuery && s.Link.Is(redisync.RoleClient) {
+	if q.size() > s.input.limits.MaxQuery && s.Link.Is(RoleClient) {
 		s.Server.Stats.QueryDisconnects.Add(1)
 		s.Conn.CloseAfterReply()
 		return

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/command"
 )
 
@@ -109,7 +108,7 @@ func (p *pause) blocks(s *Session, args [][]byte) bool {
 		return false // resolve would record the denial, which handleCommand is about to do
 	}
 	info, err := s.resolve(args)
-	if err != "" || info.FullName == "client|unpause" || s.Link.Is(redisync.RoleDownstream) {
+	if err != "" || info.FullName == "client|unpause" || s.Link.Is(RoleDownstream) {
 		return false
 	}
 	flags := s.Server.env.FlagsOf(info, args)

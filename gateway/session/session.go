@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/replies"
 	"github.com/troupedb/troupe/gateway/router"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -73,10 +72,10 @@ type ConnSettings struct {
 	// kind.
 	Subs     int
 	SubKinds [3]int
-	SubBytes int            // total length of the subscribed names
-	Monitors bool           // the client is in MONITOR mode
-	Debugger Debugger       // nil unless SCRIPT DEBUG is on
-	Link     *redisync.Link // nil for ordinary clients; replaced, never modified
+	SubBytes int      // total length of the subscribed names
+	Monitors bool     // the client is in MONITOR mode
+	Debugger Debugger // nil unless SCRIPT DEBUG is on
+	Link     *Link    // nil for ordinary clients; replaced, never modified
 }
 
 // sharedState is the part of a session that other goroutines may access.

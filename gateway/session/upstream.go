@@ -4,17 +4,17 @@ import (
 	"context"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
 // LinkCopy returns a copy of the session's Link, or the zero value if it has none.
-func (s *Session) LinkCopy() redisync.Link {
+func (s *Session) LinkCopy() Link {
 	if s.Link == nil {
-		return redisync.Link{}
+		return Link{}
 	}
 	return *s.Link
 }
@@ -31,20 +31,20 @@ const (
 // writesForbidden reports whether the session must not write because the cluster is importing from an upstream server.
 func (s *Session) writesForbidden() bool {
 	l := s.input.settings
-	return l.Upstream != nil && l.ReadOnly && !s.Link.Is(redisync.RoleUpstream)
+	return l.Upstream != nil && l.ReadOnly && !s.Link.Is(RoleUpstream)
 }
 
 // upstreamDown reports whether the session must not read because the upstream link is down and the data may be stale.
 func (s *Session) upstreamDown() bool {
 	l := s.input.settings
-	return l.Upstream != nil && !l.ServeStale && !s.Link.Is(redisync.RoleUpstream) &&
-		l.Upstream.EffectiveState(s.Server.Topology.Load()) != redisync.UpstreamUp
+	return l.Upstream != nil && !l.ServeStale && !s.Link.Is(RoleUpstream) &&
+		l.Upstream.EffectiveState(s.Server.Topology.Load()) != admission.UpstreamUp
 }
 
 // checkImport returns an error if the session must not run the command during an import, and "" otherwise.
 func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 	l := s.input.settings
-	if l.Upstream == nil || s.Link.Is(redisync.RoleUpstream) {
+	if l.Upstream == nil || s.Link.Is(RoleUpstream) {
 		return ""
 	}
 	switch flags := s.Server.env.FlagsOf(info, args); {
@@ -52,7 +52,7 @@ func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 		return errReadOnly
 	case s.upstreamDown() && flags&command.Stale == 0:
 		return errMasterDown
-	case l.Upstream.State == redisync.UpstreamLoading &&
+	case l.Upstream.State == admission.UpstreamLoading &&
 		(len(info.Keys) > 0 || info.Flags&command.ReadOnly != 0 && info.Flags&command.Loading == 0):
 		return errImporting
 	}
@@ -77,7 +77,7 @@ func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 	return func(c *eventloop.Conn, w any) eventloop.Session {
 		c.Remote = remote
 		s := newSession(&Port{server: srv, Number: srv.Ports.Main.Number}, c, w.(*worker))
-		s.User, s.Authed, s.NoEvict, s.Link = acl.Node, true, true, &redisync.Link{Role: redisync.RoleUpstream}
+		s.User, s.Authed, s.NoEvict, s.Link = acl.Node, true, true, &Link{Role: RoleUpstream}
 		s.UpdateInfo(0)
 		srv.Clients.add(s)
 		return s

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -37,8 +37,8 @@ func (j *job) follow(ctx context.Context) error {
 			return err
 		}
 		j.reportSuccess()
-		if !j.hasState(redisync.UpstreamUp) {
-			if err := j.publish(ctx, redisync.UpstreamUp); err != nil {
+		if !j.hasState(admission.UpstreamUp) {
+			if err := j.publish(ctx, admission.UpstreamUp); err != nil {
 				return err
 			}
 		}

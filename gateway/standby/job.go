@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
@@ -91,8 +91,8 @@ func (j *job) run(ctx context.Context) {
 		if !errors.Is(err, errConflict) && !errors.Is(err, errNotStandby) {
 			j.reportProblem(err, stopped)
 		}
-		if (stopped || failing > linkDownAfter) && j.hasState(redisync.UpstreamUp) {
-			_ = j.publish(ctx, redisync.UpstreamDown) // The next failure repeats this.
+		if (stopped || failing > linkDownAfter) && j.hasState(admission.UpstreamUp) {
+			_ = j.publish(ctx, admission.UpstreamDown) // The next failure repeats this.
 		}
 		if sleep(ctx, delay) != nil {
 			return
@@ -116,14 +116,14 @@ func (j *job) attempt(ctx context.Context) error {
 		return j.repair(ctx)
 	}
 	j.dropDownload()
-	if j.hasState(redisync.UpstreamLoading) {
+	if j.hasState(admission.UpstreamLoading) {
 		// Renewing the position keeps a former leader, which may have published that state, from beginning its load.
 		renewed := *served
 		renewed.Nonce = nonce()
 		if err := j.apply(ctx, &renewed, j.shards.Cursor, nil); err != nil {
 			return err
 		}
-		if err := j.publish(ctx, redisync.UpstreamUp); err != nil {
+		if err := j.publish(ctx, admission.UpstreamUp); err != nil {
 			return err
 		}
 	}
@@ -141,7 +141,7 @@ func (j *job) attempt(ctx context.Context) error {
 // open reads the settings and then the shards' positions.
 func (j *job) open(ctx context.Context) error {
 	j.upstream, j.state = j.node.Settings.Value(config.Upstream), j.node.Settings.Value(config.UpstreamState)
-	var source redisync.Upstream
+	var source admission.Upstream
 	if json.Unmarshal([]byte(j.upstream), &source) != nil || source.ID != j.id {
 		return errNotStandby
 	}
@@ -213,14 +213,14 @@ func (j *job) checkCapacity() error {
 }
 
 // hasState reports whether the state that the job last saw is the given one.
-func (j *job) hasState(state redisync.UpstreamState) bool {
+func (j *job) hasState(state admission.UpstreamState) bool {
 	id, seen := config.ParseUpstreamState(j.state)
 	return id == j.id && seen == state
 }
 
 // publish gives all nodes the standby's state. It fails if another job has published one since this job read the
 // shards' positions, because the state could otherwise let clients read an incomplete point.
-func (j *job) publish(ctx context.Context, state redisync.UpstreamState) error {
+func (j *job) publish(ctx context.Context, state admission.UpstreamState) error {
 	value := config.FormatUpstreamState(j.id, state, nonce())
 	swapped, err := j.node.SwapSettings(ctx, []string{config.Upstream, j.upstream, config.UpstreamState, j.state},
 		[]string{config.UpstreamState, value})

@@ -11,7 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/archive"
@@ -102,9 +102,9 @@ func (j *job) reload(ctx context.Context, reason reloadError) error {
 
 // repair loads a point into shards that have none in common. The standby is new, has lost data, or was being loaded.
 func (j *job) repair(ctx context.Context) error {
-	if !j.hasState(redisync.UpstreamLoading) {
+	if !j.hasState(admission.UpstreamLoading) {
 		j.node.Logger.Warn("standby has lost data; clients get LOADING until it has reloaded")
-		if err := j.publish(ctx, redisync.UpstreamLoading); err != nil {
+		if err := j.publish(ctx, admission.UpstreamLoading); err != nil {
 			return err
 		}
 	}
@@ -221,7 +221,7 @@ func (j *job) load(ctx context.Context) error {
 	d, began := j.downloaded, time.Now()
 	j.node.Logger.Info("standby is loading a restore point", "point", d.Manifest.Time)
 	// This state is published even if it is unchanged, which shows that the job has not been superseded.
-	if err := j.publish(ctx, redisync.UpstreamLoading); err != nil {
+	if err := j.publish(ctx, admission.UpstreamLoading); err != nil {
 		return err
 	}
 	if err := j.apply(ctx, j.positionAt(d.Manifest.Stamp, partial), nil, flushEverything()); err != nil {
@@ -250,7 +250,7 @@ func (j *job) load(ctx context.Context) error {
 	j.dropDownload()
 	j.reportSuccess()
 	j.node.Logger.Info("standby has loaded a restore point", "point", d.Manifest.Time, "took", time.Since(began))
-	return j.publish(ctx, redisync.UpstreamUp)
+	return j.publish(ctx, admission.UpstreamUp)
 }
 
 // loadRange rebuilds a range and sends its keys to their shards. They keep their exact encoding, which an RDB file

@@ -12,7 +12,7 @@ import (
 // position says what a shard's keys are. A shard stores it as one line of JSON, and the shard of slot 0 stores the
 // encoded archive.Cursor after that line.
 type position struct {
-	Standby string        `json:"standby"` // the redisync.Upstream.ID under which it was written
+	Standby string        `json:"standby"` // the admission.Upstream.ID under which it was written
 	Content content       `json:"content"`
 	Point   archive.Stamp `json:"point"`
 	Nonce   string        `json:"nonce"` // makes each position unique, even if a point is loaded twice

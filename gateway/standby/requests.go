@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
@@ -43,7 +43,7 @@ func (s *Service) Follow(ctx context.Context, url, requestedBy string) error {
 			config.Upstream, s.node.Settings.Value(config.Upstream),
 			config.UpstreamState, s.node.Settings.Value(config.UpstreamState),
 		}
-		state := redisync.UpstreamLoading
+		state := admission.UpstreamLoading
 		if before[1] != "" {
 			previous := s.source()
 			if previous == nil {
@@ -57,7 +57,7 @@ func (s *Service) Follow(ctx context.Context, url, requestedBy string) error {
 		if err := s.checkArchive(ctx, url); err != nil {
 			return err
 		}
-		source := redisync.Upstream{ID: nonce(), Host: "archive", Archive: url, RequestedBy: requestedBy}
+		source := admission.Upstream{ID: nonce(), Host: "archive", Archive: url, RequestedBy: requestedBy}
 		text, _ := json.Marshal(source) // The encoding of these types cannot fail.
 		swapped, err := s.node.SwapSettings(ctx, before, []string{
 			config.Upstream, string(text), config.UpstreamState, config.FormatUpstreamState(source.ID, state, nonce()),
@@ -125,7 +125,7 @@ func (s *Service) Promote(ctx context.Context, force bool) (result Promotion, _ 
 		case p != nil:
 			result.Point = p.Point.Time
 			return nil
-		case served == nil || j.hasState(redisync.UpstreamLoading):
+		case served == nil || j.hasState(admission.UpstreamLoading):
 			return errLoading
 		case force:
 			result.Incomplete = "the archive was not read"

@@ -16,7 +16,6 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/reply"
@@ -113,7 +112,7 @@ func (s *Service) Changed() {
 }
 
 // source returns the standby's configuration, or nil if the cluster is not a standby.
-func (s *Service) source() *redisync.Upstream {
+func (s *Service) source() *admission.Upstream {
 	if l := s.node.Admission.Limits(); l != nil && l.Upstream.IsStandby() {
 		return l.Upstream
 	}
@@ -202,7 +201,7 @@ func (s *Service) Stats() *stats.Standby {
 		lag := max(s.node.Clock.Now().Sub(r.Point), 0)
 		st.LagSeconds, st.Behind = lag.Round(time.Millisecond).Seconds(), st.Behind || lag-behindAfter > r.Interval
 	}
-	if source.State == redisync.UpstreamLoading {
+	if source.State == admission.UpstreamLoading {
 		st.Phase = stats.StandbyLoading
 	} else if r.Stopped {
 		st.Phase = stats.StandbyStopped

@@ -1,2 +1,2 @@
-// Package version defines Troupe's version and describes the build.
+// Package version defines Troupe's version and what it announces to Redis servers, and describes the build.
 package version

@@ -10,6 +10,13 @@ import (
 // Number is Troupe's version. `troupe version` and INFO show it.
 const Number = "0.1.0"
 
+// CapaTroupe is the capability with which an import announces that it reads every format, and that it stops at a
+// command that it does not know. Other servers ignore it.
+const CapaTroupe = "troupe"
+
+// ValkeyRelease is the newest release of Valkey whose format Troupe reads and writes.
+const ValkeyRelease = "9.1.0"
+
 // shortCommitLength is the number of hex digits shown of a commit hash.
 const shortCommitLength = 12
 

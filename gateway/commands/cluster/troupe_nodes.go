@@ -10,9 +10,9 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -153,7 +153,7 @@ const errStopDuringImport reply.Error = "ERR an import is replacing the cluster'
 // importIsLoading reports whether an import has deleted the cluster's keys and can still bring them back.
 func importIsLoading(srv *session.Server) bool {
 	upstream := srv.Admission.Limits().Upstream
-	return upstream != nil && !upstream.IsStandby() && upstream.State == redisync.UpstreamLoading &&
+	return upstream != nil && !upstream.IsStandby() && upstream.State == admission.UpstreamLoading &&
 		!upstream.Orphaned(srv.Topology.Load())
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -245,9 +244,9 @@ func parseClientType(arg []byte) (string, reply.Error) {
 
 func clientType(info *session.ClientInfo) string {
 	switch {
-	case info.Link.Is(redisync.RoleDownstream):
+	case info.Link.Is(session.RoleDownstream):
 		return typeSlave
-	case info.Link.Is(redisync.RoleUpstream):
+	case info.Link.Is(session.RoleUpstream):
 		return typeMaster
 	case info.Subs > 0:
 		return typePubSub

@@ -12,7 +12,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/shard/command"
@@ -265,7 +264,7 @@ func clientFlags(info session.ClientInfo, queued int, unix bool) string {
 	for _, f := range []struct {
 		holds bool
 		flag  byte
-	}{{info.Monitors, 'O'}, {info.Link.Is(redisync.RoleDownstream), 'S'}, {info.Link.Is(redisync.RoleUpstream), 'M'},
+	}{{info.Monitors, 'O'}, {info.Link.Is(session.RoleDownstream), 'S'}, {info.Link.Is(session.RoleUpstream), 'M'},
 		{info.Subs > 0, 'P'}, {queued >= 0, 'x'}, {info.Blocked, 'b'},
 		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {unix, 'U'},
 		{info.ReadOnly, 'r'}, {info.NoEvict, 'e'}, {info.NoTouch, 'T'}} {

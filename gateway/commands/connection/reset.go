@@ -1,7 +1,6 @@
 package connection
 
 import (
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 )
@@ -21,7 +20,7 @@ var resetSpec = command.Spec{
 }
 
 func reset(s *session.Session, r *session.LocalCall) {
-	if !s.Link.Is(redisync.RoleClient) {
+	if !s.Link.Is(session.RoleClient) {
 		r.Out.Error("ERR can only reset normal client connections")
 		return
 	}

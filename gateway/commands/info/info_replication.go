@@ -7,7 +7,8 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
@@ -75,11 +76,11 @@ func ListedReplicas(topo *topology.Topology, port *session.Port) []*topology.Mem
 // ReportedStream returns the replication ID and offset that INFO and ROLE report. It uses the first downstream server's
 // replication stream, because tools compare these values with that server's own. Without a downstream server, it
 // returns an all-zero ID and logOffset.
-func ReportedStream(downstream []redisync.DownstreamStatus, logOffset int64) (id string, offset int64) {
-	if len(downstream) == 0 {
+func ReportedStream(servers []downstream.Status, logOffset int64) (id string, offset int64) {
+	if len(servers) == 0 {
 		return noReplID, logOffset
 	}
-	return downstream[0].ID, downstream[0].Offset
+	return servers[0].ID, servers[0].Offset
 }
 
 // writeRoleFields writes the role fields at the start of INFO's Replication section.
@@ -91,11 +92,11 @@ func writeRoleFields(w *infoReport) {
 		return
 	}
 	link, asInt := "down", map[bool]int{true: 1}
-	if upstream.EffectiveState(w.srv.Topology.Load()) == redisync.UpstreamUp {
+	if upstream.EffectiveState(w.srv.Topology.Load()) == admission.UpstreamUp {
 		link = "up"
 	}
 	w.fields("role", "slave", "master_host", upstream.Host, "master_port", upstream.Port, "master_link_status", link,
-		"master_sync_in_progress", asInt[upstream.State == redisync.UpstreamLoading], "slave_repl_offset",
+		"master_sync_in_progress", asInt[upstream.State == admission.UpstreamLoading], "slave_repl_offset",
 		w.node.Importer.Offset(),
 		// Priority 0 stops Sentinel from promoting the cluster.
 		"slave_priority", 0, "slave_read_only", asInt[l.ReadOnly])

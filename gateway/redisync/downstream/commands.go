@@ -7,9 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/replies"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
@@ -83,12 +84,12 @@ func (x *Exporter) psync(s *session.Session, call *session.LocalCall) {
 		next, ok = num.ParseInt(call.Args[2])
 	}
 	switch link, master := s.LinkCopy(), s.Server.Admission.Limits().Upstream; {
-	case link.Role != redisync.RoleClient: // Ignore the command on a connection that already replicates.
+	case link.Role != session.RoleClient: // Ignore the command on a connection that already replicates.
 	case !ok:
 		call.Out.Error(reply.ErrNotInteger)
 	case len(call.Args) > 3 && engine.IsKeyword(call.Args[3], "FAILOVER"):
 		call.Out.Error(s.Server.Suggest(errFailover))
-	case master != nil && master.EffectiveState(s.Server.Topology.Load()) != redisync.UpstreamUp:
+	case master != nil && master.EffectiveState(s.Server.Topology.Load()) != admission.UpstreamUp:
 		call.Out.Error(errNoMaster)
 	default:
 		// PSYNC names the next byte that it wants, counting from 1, so the follower has next-1 bytes.
@@ -134,10 +135,10 @@ func (x *Exporter) replconf(s *session.Session, call *session.LocalCall) {
 const maxHostLen = 255
 
 // applyReplconfOption applies one REPLCONF option. It returns an error reply if the option is invalid.
-func applyReplconfOption(link *redisync.Link, option, value []byte) reply.Error {
+func applyReplconfOption(link *session.Link, option, value []byte) reply.Error {
 	switch name := strings.ToLower(string(option)); name {
 	case "capa":
-		link.IsTroupe = link.IsTroupe || string(value) == redisync.CapaTroupe
+		link.IsTroupe = link.IsTroupe || string(value) == version.CapaTroupe
 	case "version": // Only Valkey sends this option.
 		var major, minor int
 		if _, err := fmt.Sscanf(string(value), "%d.%d.%d", &major, &minor, new(int)); err != nil {

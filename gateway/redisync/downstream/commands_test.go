@@ -4,13 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 func TestReplconfOptions(t *testing.T) {
-	var link redisync.Link
+	var link session.Link
 	for option, value := range map[string]string{
 		"capa": "anything", "IP-Address": "replica.test", "listening-port": "6380", "rdb-only": "1",
 		"rdb-filter-only": "functions", "version": "9.0.3",
@@ -61,7 +60,7 @@ func TestFullOrPartialSync(t *testing.T) {
 		{"snapshot only", s.id, 3, true, false},
 	} {
 		client := &session.Session{ID: 2}
-		client.Link = &redisync.Link{RDBOnly: tc.rdbOnly}
+		client.Link = &session.Link{RDBOnly: tc.rdbOnly}
 		f, resumes := x.register(client, true, tc.id, tc.offset)
 		if resumes != tc.resumes || (f.stream == s) != tc.resumes || (f.stream == nil) != tc.rdbOnly {
 			t.Errorf("%s: resumes = %v with stream %p; the existing one is %p", tc.name, resumes, f.stream, s)

@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 )
@@ -29,7 +28,7 @@ type Exporter struct {
 	mu        sync.Mutex
 	streams   map[string]*stream   // by replication ID
 	followers map[uint64]*follower // by session ID
-	counts    redisync.SyncCounts
+	counts    SyncCounts
 }
 
 // New returns the Exporter for a server. The caller must call Stop.
@@ -73,7 +72,7 @@ func (x *Exporter) streamingFollowers() (followers []*follower) {
 }
 
 // Status returns the state of each follower that has a stream, oldest first, and the synchronization counters.
-func (x *Exporter) Status() (statuses []redisync.DownstreamStatus, counts redisync.SyncCounts) {
+func (x *Exporter) Status() (statuses []Status, counts SyncCounts) {
 	for _, f := range x.streamingFollowers() {
 		statuses = append(statuses, f.status())
 	}

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/shard/command"
@@ -47,7 +46,7 @@ var errTimeout = errors.New("downstream server was unresponsive for longer than 
 type follower struct {
 	exporter  *Exporter
 	session   *session.Session
-	link      redisync.Link
+	link      session.Link
 	stream    *stream // nil if the follower wants only the snapshot
 	sendsAcks bool    // the follower sent PSYNC rather than SYNC, so it acknowledges offsets and may resume
 	ctx       context.Context
@@ -84,7 +83,7 @@ func (x *Exporter) register(s *session.Session, sendsAcks bool, id string, offse
 		f.stream.attach(f)
 	}
 	x.followers[s.ID] = f
-	f.link.Role, f.link.Closed = redisync.RoleDownstream, func() { f.cancel(errDisconnected) }
+	f.link.Role, f.link.Closed = session.RoleDownstream, func() { f.cancel(errDisconnected) }
 	s.Link = &f.link
 	return f, resumed
 }
@@ -325,11 +324,11 @@ func (f *follower) waitUntilSent(limit int64) error {
 	return context.Cause(f.ctx)
 }
 
-func (f *follower) status() redisync.DownstreamStatus {
+func (f *follower) status() Status {
 	s := f.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return redisync.DownstreamStatus{
+	return Status{
 		Host: f.host(), Port: f.link.Port, State: f.state.Load().(string), ID: s.id,
 		Acked: s.acked, Offset: s.acked + int64(len(s.backlog)), Lag: time.Since(time.UnixMilli(f.lastAck.Load())),
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -16,7 +15,7 @@ func TestFailureNamesKindOfFollower(t *testing.T) {
 		var out strings.Builder
 		x := New(&session.Server{}, nil, slog.New(slog.NewTextHandler(&out, nil)), nil)
 		client := &session.Session{ID: 1}
-		client.Conn, client.Link = &eventloop.Conn{}, &redisync.Link{RDBOnly: rdbOnly}
+		client.Conn, client.Link = &eventloop.Conn{}, &session.Link{RDBOnly: rdbOnly}
 		f, _ := x.register(client, false, noReplicationID, -1)
 		f.logFailure(errors.New("disk full"))
 		x.Stop()

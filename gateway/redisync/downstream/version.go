@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/invariants"
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -105,7 +105,7 @@ func (e versionError) Error() string {
 
 // targetOf returns the format in which a follower is sent its snapshot. An import announces a release of Valkey to
 // every source, but only the format of Redis can hold all data.
-func targetOf(link *redisync.Link) codec.Target {
+func targetOf(link *session.Link) codec.Target {
 	if link.IsTroupe {
 		return codec.Redis
 	}

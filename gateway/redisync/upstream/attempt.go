@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/invariants"
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 )
@@ -135,14 +135,14 @@ func (a *attempt) setLinkState(l *masterLink, downErr error) error {
 	l.up = downErr == nil
 	switch {
 	case !slices.ContainsFunc(a.links, func(l *masterLink) bool { return !l.up }):
-		if err := a.job.publish(a.ctx, redisync.UpstreamUp); err != nil {
+		if err := a.job.publish(a.ctx, admission.UpstreamUp); err != nil {
 			return err
 		}
 		a.loaded = true
 		a.job.updateStatus(func(s *Status) { s.Phase, s.Problem = Following, "" })
 	case downErr != nil && a.loaded:
 		a.job.recordInterruption(downErr)
-		return a.job.publish(a.ctx, redisync.UpstreamDown)
+		return a.job.publish(a.ctx, admission.UpstreamDown)
 	}
 	return nil
 }

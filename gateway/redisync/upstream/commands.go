@@ -11,7 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -109,7 +108,7 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errPort)
 	case isMemberAddress(s.Server.Topology.Load(), u.Hostname(), int(port)):
 		r.Out.Error(reply.Error("ERR " + ownNodeError(u.Host).Error()))
-	case m != nil && m.EffectiveState(s.Server.Topology.Load()) == redisync.UpstreamUp &&
+	case m != nil && m.EffectiveState(s.Server.Topology.Load()) == admission.UpstreamUp &&
 		m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
 )
 
 // maxEvents is the number of uncollected events that an announcer keeps. Beyond that, the oldest event is dropped.
@@ -21,8 +21,8 @@ type announcer struct {
 
 	mu      sync.Mutex
 	started bool
-	current *redisync.Upstream // the import in the most recent settings, or nil
-	events  []string           // not yet collected by the console's journal
+	current *admission.Upstream // the import in the most recent settings, or nil
+	events  []string            // not yet collected by the console's journal
 }
 
 // start announces the import that is in progress, if any, and enables further announcements.
@@ -35,7 +35,7 @@ func (a *announcer) start() {
 
 // observe announces how the settings differ from the previous ones. Every serving node announces the loading state
 // before any data is deleted, because the job waits for all of them to apply that state.
-func (a *announcer) observe(settings *redisync.Replication) {
+func (a *announcer) observe(settings *admission.Replication) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before, after := a.current, importIn(settings)
@@ -53,7 +53,7 @@ func (a *announcer) observe(settings *redisync.Replication) {
 }
 
 // announceEnd announces that an import has ended. incomplete is true if it was still loading.
-func (a *announcer) announceEnd(ended *redisync.Upstream, incomplete bool) {
+func (a *announcer) announceEnd(ended *admission.Upstream, incomplete bool) {
 	if incomplete {
 		a.log.Error("import ended while loading; the data is incomplete", "source", ended.Address())
 		a.record("The import from %s ended while loading, so the data is incomplete", ended.Address())
@@ -65,7 +65,7 @@ func (a *announcer) announceEnd(ended *redisync.Upstream, incomplete bool) {
 
 // announceProgress announces that an import has started or has begun to load. before is nil if the import is new, and
 // after is nil if there is none.
-func (a *announcer) announceProgress(before, after *redisync.Upstream) {
+func (a *announcer) announceProgress(before, after *admission.Upstream) {
 	if after == nil {
 		return
 	}
@@ -74,7 +74,7 @@ func (a *announcer) announceProgress(before, after *redisync.Upstream) {
 			after.RequestedBy)
 		a.record("An import from %s started, requested by %s", after.Address(), after.RequestedBy)
 	}
-	if after.State == redisync.UpstreamLoading && (before == nil || before.State != redisync.UpstreamLoading) {
+	if after.State == admission.UpstreamLoading && (before == nil || before.State != admission.UpstreamLoading) {
 		a.log.Warn("replacing all data", "source", after.Address(), "requested_by", after.RequestedBy)
 		a.record("All data is being replaced with data from %s", after.Address())
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
 )
 
 func TestAnnouncements(t *testing.T) {
@@ -15,17 +15,17 @@ func TestAnnouncements(t *testing.T) {
 		ended      = "The import from source:6379 ended"
 		incomplete = ended + " while loading, so the data is incomplete"
 	)
-	importing := func(state redisync.UpstreamState) *redisync.Upstream {
-		return &redisync.Upstream{
+	importing := func(state admission.UpstreamState) *admission.Upstream {
+		return &admission.Upstream{
 			ID: "a", URL: "redis://source", Host: "source", Port: 6379, RequestedBy: "alice", State: state,
 		}
 	}
-	type history []redisync.Replication
+	type history []admission.Replication
 	var (
-		loading   = redisync.Replication{Upstream: importing(redisync.UpstreamLoading), IncompleteImport: "a"}
-		following = redisync.Replication{Upstream: importing(redisync.UpstreamUp)}
-		finished  = redisync.Replication{}
-		abandoned = redisync.Replication{IncompleteImport: "a"}
+		loading   = admission.Replication{Upstream: importing(admission.UpstreamLoading), IncompleteImport: "a"}
+		following = admission.Replication{Upstream: importing(admission.UpstreamUp)}
+		finished  = admission.Replication{}
+		abandoned = admission.Replication{IncompleteImport: "a"}
 	)
 	for _, tc := range []struct {
 		name              string

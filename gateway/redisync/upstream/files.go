@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/redisync"
 )
 
 // uploadIdleTimeout is the longest allowed pause in an upload.
@@ -133,7 +133,7 @@ func (j *job) readFiles() error {
 			return cmp.Or(err, inactiveErr)
 		}
 		id, loadState := config.ParseUpstreamState(state)
-		if err != nil && id == j.master.ID && loadState == redisync.UpstreamLoading {
+		if err != nil && id == j.master.ID && loadState == admission.UpstreamLoading {
 			return fmt.Errorf("%w; %s", err, incompleteAdvice)
 		}
 		swapped, swapErr := j.SwapSettings(ctx, []string{config.Upstream, source, config.UpstreamState, state},

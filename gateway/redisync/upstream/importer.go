@@ -17,10 +17,10 @@ import (
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 )
@@ -103,7 +103,7 @@ func (im *Importer) Stop() {
 func (im *Importer) Changed() {
 	settings := &im.Server.Admission.Limits().Replication
 	source := settings.Upstream
-	if source != nil && (!im.importing || source.State == redisync.UpstreamLoading) {
+	if source != nil && (!im.importing || source.State == admission.UpstreamLoading) {
 		im.Server.UnblockForImport()
 	}
 	im.importing = source != nil
@@ -131,12 +131,12 @@ func (im *Importer) Offset() (sum int64) {
 }
 
 // master returns the import's source according to the cluster's settings, or nil if no import is in progress.
-func (im *Importer) master() *redisync.Upstream {
+func (im *Importer) master() *admission.Upstream {
 	return importIn(&im.Server.Admission.Limits().Replication)
 }
 
 // importIn returns the source of the import that the settings describe, or nil if there is none.
-func importIn(settings *redisync.Replication) *redisync.Upstream {
+func importIn(settings *admission.Replication) *admission.Upstream {
 	if settings.Upstream.IsStandby() {
 		return nil
 	}
@@ -195,7 +195,7 @@ func (im *Importer) SwapSettings(ctx context.Context, before, after []string) (s
 }
 
 // follow makes the cluster follow the source u, replacing any current source. If u is nil, the source is an upload of
-// files. requestedBy describes the client, and mayScan is as in redisync.Upstream.
+// files. requestedBy describes the client, and mayScan is as in admission.Upstream.
 func (im *Importer) follow(u *url.URL, requestedBy string, mayScan bool) error {
 	topo := im.Server.Topology.Load()
 	if topo.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool {
@@ -203,7 +203,7 @@ func (im *Importer) follow(u *url.URL, requestedBy string, mayScan bool) error {
 	}) {
 		return saga.ErrUnsupported
 	}
-	m := redisync.Upstream{ID: nonce(), Node: topo.Self, Host: FilesSource, RequestedBy: requestedBy, MayScan: mayScan}
+	m := admission.Upstream{ID: nonce(), Node: topo.Self, Host: FilesSource, RequestedBy: requestedBy, MayScan: mayScan}
 	if u != nil {
 		m.URL, m.Host = u.String(), u.Hostname()
 		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has validated it
@@ -215,7 +215,7 @@ func (im *Importer) follow(u *url.URL, requestedBy string, mayScan bool) error {
 
 // setMaster stops the current job and then sets the cluster's source, or clears it if master is nil. If the current job
 // leaves the data incomplete, the new import begins in the loading state.
-func (im *Importer) setMaster(master *redisync.Upstream) error {
+func (im *Importer) setMaster(master *admission.Upstream) error {
 	if im.Server.Admission.Limits().Upstream.IsStandby() {
 		return ErrStandby
 	}
@@ -229,7 +229,7 @@ func (im *Importer) setMaster(master *redisync.Upstream) error {
 		}
 		text, _ := json.Marshal(master) // It cannot fail, because all fields are strings or integers.
 		pairs := []string{config.Upstream, string(text)}
-		if m := im.master(); m != nil && m.State == redisync.UpstreamLoading {
+		if m := im.master(); m != nil && m.State == admission.UpstreamLoading {
 			pairs = append(pairs, config.UpstreamState, config.FormatUpstreamState(master.ID, m.State, nonce()))
 		}
 		_, err := im.SwapSettings(ctx, nil, pairs)
@@ -256,7 +256,7 @@ func (im *Importer) requestJobStop(ctx context.Context) {
 	_ = retryUntil(ctx, func() bool {
 		_, err := im.callJobNode(opStop)
 		m := im.master()
-		return err == nil || m == nil || m.State != redisync.UpstreamLoading ||
+		return err == nil || m == nil || m.State != admission.UpstreamLoading ||
 			m.Orphaned(im.Server.Topology.Load()) || im.Server.Lease.Fenced()
 	})
 }

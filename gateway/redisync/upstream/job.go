@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/redisync"
 )
 
 // minRetryDelay and maxRetryDelay bound the backoff before reconnecting to a source.
@@ -26,7 +26,7 @@ type fatalError struct{ error }
 // job is one import.
 type job struct {
 	*Importer
-	master  *redisync.Upstream
+	master  *admission.Upstream
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	done    chan struct{}
@@ -44,10 +44,10 @@ type job struct {
 	status Status
 }
 
-func newJob(im *Importer, m *redisync.Upstream) *job {
+func newJob(im *Importer, m *admission.Upstream) *job {
 	j := &job{Importer: im, master: m, done: make(chan struct{}),
 		status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
-	j.status.Unchanged = m.State != redisync.UpstreamLoading
+	j.status.Unchanged = m.State != admission.UpstreamLoading
 	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
 	if m.URL == "" {
 		j.upload = &upload{ctx: j.ctx, chunks: make(chan []byte)}
@@ -105,7 +105,7 @@ func (j *job) followSource() error {
 	}
 	// The import has a state of its own at this point only if it was running before the node restarted.
 	id, state := config.ParseUpstreamState(j.Settings.Value(config.UpstreamState))
-	loadedEarlier := id == j.master.ID && state != redisync.UpstreamLoading
+	loadedEarlier := id == j.master.ID && state != admission.UpstreamLoading
 	j.publishLinkDown() // the link may still be marked as up from before this node restarted
 	d := newDialer(j.Network, j.Server, j.Settings, u)
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
@@ -141,8 +141,8 @@ func (j *job) mayScan() bool { return j.master.MayScan && j.currentStatus().Sour
 
 // publishLinkDown notifies all nodes that the link is down. If that fails, it is retried after the next attempt.
 func (j *job) publishLinkDown() {
-	if m := j.Importer.master(); m != nil && m.State == redisync.UpstreamUp {
-		_ = j.publish(j.ctx, redisync.UpstreamDown)
+	if m := j.Importer.master(); m != nil && m.State == admission.UpstreamUp {
+		_ = j.publish(j.ctx, admission.UpstreamDown)
 	}
 }
 
@@ -161,7 +161,7 @@ func (j *job) recordInterruption(err error) {
 //
 // Each published value contains a nonce, so this node cannot see it before it has applied all earlier catalog changes.
 // A node that started with stale settings thus learns that its job has ended before it changes any data.
-func (j *job) publish(ctx context.Context, state redisync.UpstreamState) error {
+func (j *job) publish(ctx context.Context, state admission.UpstreamState) error {
 	if err := j.awaitActive(ctx); err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
@@ -45,9 +45,9 @@ func (d *dialer) psync(
 	//
 	// Do not announce a listening-port. Sentinel discovers replicas from the master's INFO. Given a port, it would
 	// connect to the cluster and turn it back into a replica after the switch, discarding every write since then.
-	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2", "capa", redisync.CapaTroupe)
+	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2", "capa", version.CapaTroupe)
 	// Without a version, Valkey writes an old RDB format, and closes the connection if that cannot represent a key.
-	_, _ = s.do("REPLCONF", "version", redisync.ValkeyRelease)
+	_, _ = s.do("REPLCONF", "version", version.ValkeyRelease)
 	s.timeout = d.srv.Admission.Limits().Timeout
 	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
 	if isRefusal(err) {

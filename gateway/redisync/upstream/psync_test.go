@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -66,7 +66,7 @@ func handshake(psync exchange) []exchange {
 	return []exchange{
 		{"PING", "+PONG\r\n"},
 		{"REPLCONF capa eof capa psync2 capa troupe", "+OK\r\n"},
-		{"REPLCONF version " + redisync.ValkeyRelease, "-ERR Unrecognized REPLCONF option: version\r\n"},
+		{"REPLCONF version " + version.ValkeyRelease, "-ERR Unrecognized REPLCONF option: version\r\n"},
 		psync,
 	}
 }

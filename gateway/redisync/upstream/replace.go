@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -90,7 +90,7 @@ func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData fun
 	if err := j.checkStaged(parts); err != nil {
 		return err
 	}
-	if m := j.Importer.master(); m != nil && m.State == redisync.UpstreamLoading {
+	if m := j.Importer.master(); m != nil && m.State == admission.UpstreamLoading {
 		// An earlier attempt was interrupted, so the current data is not worth keeping.
 		return j.flushAndLoad(ctx, loadData)
 	}
@@ -143,7 +143,7 @@ func (j *job) checkStaged(parts []*stagedData) error {
 }
 
 func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
-	if err := j.publish(ctx, redisync.UpstreamLoading); err != nil {
+	if err := j.publish(ctx, admission.UpstreamLoading); err != nil {
 		return err
 	}
 	j.updateStatus(func(s *Status) {
@@ -207,7 +207,7 @@ func (j *job) flushAll(libraries []string) error {
 // been stopped.
 func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	ctx := j.Importer.ctx
-	if err := j.publish(ctx, redisync.UpstreamLoading); err != nil {
+	if err := j.publish(ctx, admission.UpstreamLoading); err != nil {
 		return err
 	}
 	if err := j.flushAll(previous.Libraries); err != nil {
@@ -216,7 +216,7 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	if err := j.loadSnapshot(ctx, previous); err != nil {
 		return err
 	}
-	return j.publish(ctx, redisync.UpstreamDown)
+	return j.publish(ctx, admission.UpstreamDown)
 }
 
 // loadSnapshot is loadKeys for a snapshot that was taken of this cluster. It skips the maxmemory check, because the

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -104,7 +104,7 @@ func (im *Importer) Stats() *stats.Import {
 	}
 	state := m.EffectiveState(im.Server.Topology.Load())
 	report := &stats.Import{
-		Source: m.Address(), Following: state == redisync.UpstreamUp, Loading: state == redisync.UpstreamLoading,
+		Source: m.Address(), Following: state == admission.UpstreamUp, Loading: state == admission.UpstreamLoading,
 	}
 	if j == nil || j.master.ID != m.ID {
 		if m.Orphaned(im.Server.Topology.Load()) {

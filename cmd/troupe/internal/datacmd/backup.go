@@ -20,7 +20,7 @@ import (
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
@@ -117,7 +117,7 @@ func (b *backupRun) requestSnapshot() (_ io.Reader, err error) {
 	}
 	replconf := []string{"REPLCONF", "rdb-only", "1"}
 	if b.forValkey {
-		replconf = append(replconf, "version", redisync.ValkeyRelease)
+		replconf = append(replconf, "version", version.ValkeyRelease)
 	}
 	if _, err := b.node.Call(replconf...); err != nil {
 		return nil, err

@@ -1,7 +1,4 @@
-// Package redisync defines the settings and the state of replication with Redis servers, which sessions, INFO and the
-// subpackages share. Downstream servers replicate from the cluster (package downstream), and the cluster can import
-// from an upstream server (package upstream).
-package redisync
+package admission
 
 import (
 	"net"
@@ -9,70 +6,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
-
-// Role is the role of a connection in replication.
-type Role uint8
-
-// These are the roles of a connection.
-const (
-	RoleClient     Role = iota
-	RoleDownstream      // receives the replication stream
-	RoleUpstream        // delivers the commands of the upstream server
-)
-
-// Link holds the replication state of a connection.
-type Link struct {
-	Role Role
-	// Host, Port, RDBOnly and NoKeys are set by REPLCONF.
-	Host            string
-	Port            int
-	RDBOnly, NoKeys bool
-	// Target is the release of Valkey that the server has announced with REPLCONF, and otherwise Redis.
-	Target codec.Target
-	// IsTroupe is set if the server has announced CapaTroupe.
-	IsTroupe bool
-	Closed   func() // called when the connection closes; may be nil
-}
-
-// CapaTroupe is the capability with which an import announces that it reads every format, and that it stops at a
-// command that it does not know. Other servers ignore it.
-const CapaTroupe = "troupe"
-
-// ValkeyRelease is the newest release of Valkey whose format Troupe reads and writes.
-const ValkeyRelease = "9.1.0"
-
-// Is reports whether the connection has role r. A nil link has RoleClient.
-func (l *Link) Is(r Role) bool {
-	return l == nil && r == RoleClient || l != nil && l.Role == r
-}
-
-// DownstreamStatus holds the fields that INFO reports for a downstream server.
-type DownstreamStatus struct {
-	Host          string
-	Port          int
-	State         string
-	ID            string        // replication ID of its stream
-	Offset, Acked int64         // bytes written to the stream, and bytes acknowledged
-	Lag           time.Duration // time since its last acknowledgement
-}
-
-// SyncCounts counts the full and partial synchronizations of downstream servers.
-type SyncCounts struct{ Full, Resumed, ResumeFailures uint64 }
-
-// Add counts one synchronization. resumeRequested is true if the server requested a partial resynchronization, and
-// resumed is true if it got one.
-func (c *SyncCounts) Add(resumed, resumeRequested bool) {
-	if resumed {
-		c.Resumed++
-		return
-	}
-	c.Full++
-	if resumeRequested {
-		c.ResumeFailures++
-	}
-}
 
 // Replication holds the replication settings.
 type Replication struct {
