@@ -254,7 +254,7 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 	if n.console, err = console.Start(c); err != nil {
 		return err
 	}
-	n.diagnostics.SetMetrics(n.console.Metrics())
+	n.diagnostics.SetMetrics(n.console.Metrics().WriteRedacted)
 	if addr := n.console.Addr(); addr != nil {
 		srv.Ports.Console.Store(int32(addr.Port))
 	}

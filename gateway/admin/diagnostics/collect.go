@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -87,12 +86,13 @@ type Sources struct {
 type Collector struct {
 	sources Sources
 	network Network
-	metrics atomic.Pointer[metrics.Registry]
+	metrics atomic.Pointer[func(io.Writer) error]
 	writers []atomic.Int32 // the number of goroutines that are writing each of Files
 }
 
-// SetMetrics provides the node's metrics. They are not part of Sources, because the console creates them later.
-func (c *Collector) SetMetrics(r *metrics.Registry) { c.metrics.Store(r) }
+// SetMetrics provides the function that writes the node's metrics without any user data. It is not part of Sources,
+// because the console creates the metrics later.
+func (c *Collector) SetMetrics(writeRedacted func(io.Writer) error) { c.metrics.Store(&writeRedacted) }
 
 // collectLocal returns the requested files of this node. It writes them concurrently, so that a component that hangs
 // withholds only its own file. It ignores names that it does not know, which a newer node may send.
@@ -157,11 +157,11 @@ func (c *Collector) writeInfo(w io.Writer, _ Request) error {
 }
 
 func (c *Collector) writeMetrics(w io.Writer, _ Request) error {
-	registry := c.metrics.Load()
-	if registry == nil {
+	write := c.metrics.Load()
+	if write == nil {
 		return errors.New("the node has not started its metrics")
 	}
-	return registry.WriteRedacted(w)
+	return (*write)(w)
 }
 
 func (c *Collector) writeSettings(w io.Writer, _ Request) error {
