@@ -9,8 +9,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/network"
-	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/eventloop/connlimit"
 	"github.com/troupedb/troupe/gateway/session"
 )
 

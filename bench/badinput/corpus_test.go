@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestCorpus runs the attacks in testdata. A corpus file has one step per line:

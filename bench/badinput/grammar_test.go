@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // boundaryNumbers are substituted for numeric arguments. None of these values should make a command use much memory or

@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // clusterTestdata holds the cases recorded from a redis-server in cluster mode. The other cases cannot run in that

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // commandInfoGolden returns the path of the file that holds the COMMAND table of a release of Redis.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/sequences"
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // uncoveredCommands lists the supported commands that no case can send, with the reason.
@@ -28,7 +28,7 @@ var uncoveredCommands = map[string]string{
 	"troupe|rebalance":        "Troupe only; has its own unit test",
 	"troupe|recover":          "Troupe only; has its own unit test",
 	"troupe|resume":           "Troupe only; tested in bench/sim",
-	"troupe|standby":          "Troupe only; tested in gateway/standby",
+	"troupe|standby":          "Troupe only; tested in gateway/backup/standby",
 	"troupe|stop":             "Troupe only; tested in bench/robustness",
 	"troupe|unset":            "Troupe only; tested in bench/robustness",
 	"troupe|status":           "Troupe only; has its own unit test",

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // The tests in this file compare replies to which Troupe adds entries of its own, so that no golden file can hold them.

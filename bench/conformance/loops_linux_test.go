@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestConnectionsUseDifferentLoops checks that the connections of a case are spread over all event loops of the node.

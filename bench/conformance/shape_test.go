@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 func bulk(s string) client.Value { return client.Value{Kind: client.Bulk, Text: []byte(s)} }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // A builder makes a history by hand. Each operation returns before the next one is called, unless overlap is used.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // An Outcome is what a client may conclude from the reply to an operation.

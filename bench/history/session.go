@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/reply"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // The AllShards workload has databases of its own. Each of the first two always holds one generation: a set of keys

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 const (

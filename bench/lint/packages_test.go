@@ -44,7 +44,7 @@ var purePackages = []string{
 	"coordinator/programs",
 	"coordinator/cluster/replication/replica",
 	"coordinator/saga",
-	"gateway/archiver/rounds",
+	"gateway/backup/archiver/rounds",
 	"shard/engine",
 	"shard/keyspace",
 	"shard/locks",

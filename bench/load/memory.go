@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/report"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // fill writes FillKeys keys to each side and measures its memory.

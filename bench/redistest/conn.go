@@ -6,7 +6,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // Conn is a client connection whose errors fail the test.

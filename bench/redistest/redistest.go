@@ -17,7 +17,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/reaper"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 const (

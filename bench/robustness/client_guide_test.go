@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // The tests in this file run the examples of docs/clients.md. Each example is completed by a driver from

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // TestClusterKeepsDataAcrossRestarts kills or terminates one, two or all persistent nodes at nearly the same time,

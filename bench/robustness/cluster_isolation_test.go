@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestClustersNeverMerge checks that a node with a different cluster name or ID cannot join, and that it reports why.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/resp"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestClusterRepliesLoadingWhileStarting checks that a node replies with LOADING while it waits for its peers, as Redis

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestClusterQuickStart follows the quick start: it runs troupe three times without flags, adds a fourth node and

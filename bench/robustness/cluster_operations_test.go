@@ -12,7 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // expectCLI runs a subcommand of `troupe cluster` against the node, and checks its exit code and its output.

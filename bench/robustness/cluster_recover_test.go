@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // survivingData returns the number of keys and shards held by the node that reported st, as a primary or as a replica.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestClusterGracefulShutdownKeepsData checks that a node hands off its shards before it exits, regardless of how the

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/config/conf"
+	"github.com/troupedb/troupe/gateway/node/config/conf"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // configFileEnv is the environment for a node that reads a config file. It clears the variables that the test harness

@@ -12,7 +12,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 var consoleKeys = flag.Int("console.keys", 0, "number of keys that TestConsoleBrowsingSpeed browses (0 skips the test)")

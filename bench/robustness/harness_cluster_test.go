@@ -22,8 +22,8 @@ import (
 	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/storage/objectstore/s3test"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // withDebug holds the flags that enable the DEBUG command.

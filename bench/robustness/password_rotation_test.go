@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // documentedCommands returns the arguments of the redis-cli commands in a section of the security page.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestStopsCleanly checks that a node that shuts down closes its connections in every state, releases its port, and

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // queries holds the queries of Grafana dashboard 763, from redis_exporter's contrib directory, and the metrics that

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 var (

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 var kills = flag.Int("kills", 4, "number of nodes that TestFailoverKeepsAcknowledgedWrites kills, one at a time")

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 var scripts = flag.Int("scripts", 40, "number of random scripts in the WATCH and blocking tests")

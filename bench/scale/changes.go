@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/load/report"
 	"github.com/troupedb/troupe/bench/load/target"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/shard/slot"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/load/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // replyTimeout is how long a command outside the measured load may take.

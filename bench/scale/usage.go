@@ -6,7 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/load/report"
 	"github.com/troupedb/troupe/bench/load/target"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // usage is what all nodes together consumed in an interval. A quantity that this system cannot measure is unknown.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 const (

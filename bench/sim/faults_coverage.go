@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // loseFullCoverage crashes a primary and its replica under cluster-require-full-coverage. The other nodes must refuse

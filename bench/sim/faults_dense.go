@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // Observations is what the nodes of a cluster report to the simulation directly, so that it survives their crashes.

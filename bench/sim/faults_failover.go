@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // isolateNode cuts all links of a node, in both directions.

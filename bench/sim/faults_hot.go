@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
 

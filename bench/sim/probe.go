@@ -10,8 +10,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )

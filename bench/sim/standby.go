@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/standby"
+	"github.com/troupedb/troupe/gateway/backup/standby"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 const (

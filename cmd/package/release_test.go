@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/gateway/node/version"
 )
 
 var (

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
-	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/storage/persist"
 )

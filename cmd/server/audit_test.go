@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
-	"github.com/troupedb/troupe/gateway/audit"
+	"github.com/troupedb/troupe/gateway/node/audit"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/storage/archive"

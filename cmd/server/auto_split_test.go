@@ -16,8 +16,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/slot"
 )

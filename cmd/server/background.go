@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/gateway/node/watchdog"
-	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // ticksPerSecond is the number of ticks between runs of the once-per-second work, such as closing idle clients.

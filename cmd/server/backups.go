@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"log/slog"
 
-	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/archiver"
+	"github.com/troupedb/troupe/gateway/backup/archiver"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/gateway/session"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/member"
 	"github.com/troupedb/troupe/gateway/node/users"
 	"github.com/troupedb/troupe/shard/storage/persist"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 )
 
 // TestSettingsCanBeUndone checks that a new client can undo an extreme value of any cluster-wide setting. A setting

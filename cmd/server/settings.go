@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator"
-	"github.com/troupedb/troupe/gateway/audit"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/audit"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/filebudget"
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/node/users"

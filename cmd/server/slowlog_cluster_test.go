@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/node/admission"
 )
 
 // TestClusterWideSlowlog verifies that any node shows the slow commands and latency events of all nodes, newest first,

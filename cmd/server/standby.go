@@ -4,9 +4,9 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/troupedb/troupe/gateway/backup/standby"
 	"github.com/troupedb/troupe/gateway/commands/cluster"
 	"github.com/troupedb/troupe/gateway/commands/info"
-	"github.com/troupedb/troupe/gateway/standby"
 )
 
 // newStandby creates the node's part in following a backup archive.

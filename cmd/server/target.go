@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/gateway"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // clientTarget returns the address at which a client reaches this node, and the files that it needs for TLS. It

@@ -14,7 +14,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
-	resp "github.com/troupedb/troupe/gateway/client"
+	resp "github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
 

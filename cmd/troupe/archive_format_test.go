@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/archiver/restore"
+	"github.com/troupedb/troupe/gateway/backup/restore"
 )
 
 // archiveV1 is an archive in format version 1. Every later release must read it, so never change or regenerate it. For

@@ -12,7 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/load/resptest"
 	"github.com/troupedb/troupe/cmd/server/servertest"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 func TestBackupFile(t *testing.T) {

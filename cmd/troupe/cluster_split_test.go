@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // splittingCluster ends every split at once with the given outcome.

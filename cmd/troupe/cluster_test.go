@@ -22,7 +22,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd/statustest"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // fakeCluster is a control.Cluster that records the calls made to it. During a drain, each status request moves one

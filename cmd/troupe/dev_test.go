@@ -20,7 +20,7 @@ import (
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // consecutivePorts returns the first of count consecutive free ports.

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/gateway/node/version"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestUsageErrors checks that a usage error explains the mistake or suggests a correction, shows the usage line, and

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/freeport"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestLowOpenFileLimit checks that a node with a low open-file limit either raises the limit or lowers maxclients and

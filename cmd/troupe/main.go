@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/cmd/troupe/internal/clustercmd"
 	"github.com/troupedb/troupe/cmd/troupe/internal/datacmd"
 	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
-	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/gateway/node/version"
 )
 
 func main() {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/cmd/troupe/internal/nodecmd"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 )
 
 var rewrite = flag.Bool("rewrite", false, "update the generated part of docs/operating/configuration.md")
@@ -69,7 +69,7 @@ func settingReference(t *testing.T, flags *pflag.FlagSet) string {
 	descriptions := map[string]config.Description{}
 	for _, d := range config.All() {
 		if d.Doc == "" && d.NoEffectReason == "" {
-			t.Errorf("setting %s has no description; set its doc field in gateway/config", d.Name)
+			t.Errorf("setting %s has no description; set its doc field in gateway/node/config", d.Name)
 		}
 		descriptions[d.Name] = d
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/archiver/restore"
+	"github.com/troupedb/troupe/gateway/backup/restore"
 )
 
 // testNode is a node in this process, with a connection to it.

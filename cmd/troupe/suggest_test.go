@@ -25,8 +25,8 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 const suggestPassword = "never-printed"
@@ -259,7 +259,8 @@ func suggestionsInSource(t *testing.T) (commands, actions []string) {
 		}
 		text, err := os.ReadFile(path)
 		inHealth := strings.Contains(path, "gateway/admin/health")
-		if err != nil || !inHealth && !suggest.Mentions(string(text)) || strings.Contains(path, "gateway/suggest") {
+		if err != nil || !inHealth && !suggest.Mentions(string(text)) ||
+			strings.Contains(path, "gateway/node/suggest") {
 			return err
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)

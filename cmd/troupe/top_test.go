@@ -11,7 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // TestTop checks that `troupe top` shows the node's load, the commands being called, and the hot key.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 const (

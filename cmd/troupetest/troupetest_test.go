@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/cmd/troupetest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 const timeout = 20 * time.Second

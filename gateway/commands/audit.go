@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator/script"
-	"github.com/troupedb/troupe/gateway/audit"
+	"github.com/troupedb/troupe/gateway/node/audit"
+	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 )
 

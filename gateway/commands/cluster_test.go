@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/commands"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/commandtest"
 	"github.com/troupedb/troupe/shard/slot"

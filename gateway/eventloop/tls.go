@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/connlimit"
+	"github.com/troupedb/troupe/gateway/eventloop/connlimit"
 )
 
 // TLS handshakes are slow and crypto/tls cannot suspend them, so each one runs on its own goroutine. A driver then

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/coordinator/shardtable"
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
 )

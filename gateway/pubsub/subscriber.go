@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/session"
 )
 

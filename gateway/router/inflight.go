@@ -3,7 +3,7 @@ package router
 import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/gateway/router/replies"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"

@@ -2,7 +2,7 @@ package router
 
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/node/admission"
 )
 
 // A call whose keys are all on this node does not become a saga as soon as it meets a lock. A saga in a lock's queue

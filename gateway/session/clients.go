@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/node/admission"
 )
 
 // Clients is the registry of a node's open sessions. It is safe for concurrent use, and its zero value is empty.

@@ -3,8 +3,8 @@ package session
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/gateway/router"
 	"github.com/troupedb/troupe/shard/data"

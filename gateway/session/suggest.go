@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 	"github.com/troupedb/troupe/shard/reply"
 )
 

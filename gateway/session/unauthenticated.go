@@ -1,6 +1,6 @@
 package session
 
-import "github.com/troupedb/troupe/gateway/admission"
+import "github.com/troupedb/troupe/gateway/node/admission"
 
 // Unauthenticated clients must not be able to use up maxclients and lock out legitimate ones. Such a client is
 // disconnected after auth-timeout, or earlier if the node has reached maxclients.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // debuggedScript uses keys on all nodes, and a function that captures a local variable.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 const (

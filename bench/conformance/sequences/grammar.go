@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // replyTimeout is far longer than any command in a sequence takes.

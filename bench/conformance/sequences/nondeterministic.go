@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // A checker runs a command with a nondeterministic reply on both servers and validates the result. It returns a

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // A Comparer runs sequences on a redis-server and on one or more Troupe nodes, and compares the results.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // These flags select the sequences that Test runs. With the defaults, all tests together take a few seconds.

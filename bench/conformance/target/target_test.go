@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 func TestModuleRoot(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/bench/load/workload"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/load/drive"
 	"github.com/troupedb/troupe/bench/load/target"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // stallTimeout is how long a client waits for a reply, or for the delivery of a job.

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/resptest"
 	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
 

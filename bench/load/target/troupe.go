@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // TroupeLaunch returns the Launch for a Troupe binary. The flags are added to those that set the ports and form the

@@ -3,7 +3,7 @@ package workload
 import (
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // Space identifies the range that a placeholder's numbers are drawn from.

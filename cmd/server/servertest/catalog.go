@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/functions"
 	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/coordinator/script"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 

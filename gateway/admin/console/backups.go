@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/archiver/restore"
-	"github.com/troupedb/troupe/gateway/audit"
+	"github.com/troupedb/troupe/gateway/backup/restore"
+	"github.com/troupedb/troupe/gateway/node/audit"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 

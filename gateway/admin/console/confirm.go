@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/nodeauth"
-	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )

@@ -10,7 +10,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/reply"
 )
 

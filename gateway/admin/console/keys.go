@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )

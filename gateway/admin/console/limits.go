@@ -8,7 +8,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/troupedb/troupe/gateway/connlimit"
+	"github.com/troupedb/troupe/gateway/eventloop/connlimit"
 )
 
 // connKey is the context key for a request's *connlimit.Conn. A connection is protected from eviction only while it

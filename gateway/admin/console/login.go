@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/nodeauth"
-	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/session/auth"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // handleSpanning sends the rates of the calls whose keys span nodes, highest first. It omits the groups with a prefix

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 func checkQuorum(c *Cluster) *Finding {

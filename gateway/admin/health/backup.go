@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // Backup returns the state of the cluster's backups, or nil if they are off. It prefers the report of the catalog's

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // DescribeHeadroom says how much more data the cluster can hold, or returns "" if that is unknown.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // maxClockSkew is the difference between two nodes' clocks up to which each call has one time.

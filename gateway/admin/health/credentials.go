@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 func checkCertificate(n *nodeStats) *Finding {

@@ -1,8 +1,8 @@
 package health
 
 import (
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // RunsImport reports whether n runs an import. An import cannot move to another node, so it stalls if n stops.

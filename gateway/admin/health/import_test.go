@@ -3,7 +3,7 @@ package health
 import (
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // TestImportOffersItsNextStep checks that the importing node's report takes precedence, and that the switch is

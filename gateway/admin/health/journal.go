@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // Event is something that happened in the cluster.

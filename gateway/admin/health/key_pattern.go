@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // minSpanningRate is the number of calls per second from which a key pattern is worth an operator's attention. It is

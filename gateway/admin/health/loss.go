@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // checkDataLoss reports the data losses that no operator has acknowledged. The finding is Critical so that it alerts

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // partitionMillis is how long a node must be unreachable, while still considered up, before that counts as a partition.

@@ -2,7 +2,7 @@ package health
 
 import (
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 	"slices"
 )
 

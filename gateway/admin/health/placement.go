@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 const despiteContention = " although transactions contend across nodes, because "

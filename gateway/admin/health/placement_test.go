@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // placedCluster returns three nodes that run BullMQ. If the cause makes them dense, a is the hub and b its replica.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // underReplicated returns the available shards that lack replicas.

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // FormatSetting formats the value of a setting. It adds quotes if the value is empty or has several words.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // shardWait explains why the shards of an unresponsive primary are unavailable.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 const keepsData = "Commands that need it are delayed. It keeps its shards and replicas, because "

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // A plain import deletes all other keys, so it is offered only for the latest complete successor of the loaded file.

@@ -3,8 +3,8 @@ package health
 import (
 	"fmt"
 
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // DescribeSplit describes the outcome of a split, as a sentence without the final period. nodes may be nil; their

@@ -3,7 +3,7 @@ package health
 import (
 	"cmp"
 
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // standby returns the state of a cluster that follows an archive, or nil. It prefers the report of the catalog's

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 func TestStandbyAlerts(t *testing.T) {

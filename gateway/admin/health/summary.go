@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // healthyFinding returns the finding for a cluster that raises no alert. The finding describes which failures the

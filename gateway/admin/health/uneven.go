@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // checkZones reports a cluster in which only some nodes have a zone. Witnesses count, because voters are spread over

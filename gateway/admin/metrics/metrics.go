@@ -17,12 +17,12 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/commands/info"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/version"
 	"github.com/troupedb/troupe/gateway/node/watchdog"
-	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 

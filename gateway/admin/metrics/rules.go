@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // severities maps finding levels to the severity labels that Alertmanager routes conventionally use.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/session/auth"
 	"github.com/troupedb/troupe/shard/reply"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/session"
 )
 

@@ -3,13 +3,13 @@ package cluster
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/gateway/admin/diagnostics"
-	"github.com/troupedb/troupe/gateway/archiver"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/backup/archiver"
+	"github.com/troupedb/troupe/gateway/backup/standby"
+	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/diagnostics"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/standby"
 )
 
 // Commands returns the commands that this package implements.

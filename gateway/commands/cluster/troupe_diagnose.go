@@ -9,9 +9,9 @@ import (
 	"maps"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/admin/diagnostics"
+	"github.com/troupedb/troupe/gateway/node/diagnostics"
+	"github.com/troupedb/troupe/gateway/node/version"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"

@@ -3,8 +3,8 @@ package cluster
 import (
 	"github.com/troupedb/troupe/gateway/commands/configcmd"
 	"github.com/troupedb/troupe/gateway/commands/info"
+	"github.com/troupedb/troupe/gateway/node/version"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
-	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
 )
 

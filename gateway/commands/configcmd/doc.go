@@ -1,2 +1,2 @@
-// Package configcmd implements the CONFIG command. The settings themselves are defined in gateway/config.
+// Package configcmd implements the CONFIG command. The settings themselves are defined in gateway/node/config.
 package configcmd

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
-	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/config/conf"
+	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/config/conf"
 	"github.com/troupedb/troupe/gateway/session"
 )
 

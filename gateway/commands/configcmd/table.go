@@ -1,9 +1,9 @@
 package configcmd
 
 import (
-	"github.com/troupedb/troupe/gateway/archiver"
+	"github.com/troupedb/troupe/gateway/backup/archiver"
 	"github.com/troupedb/troupe/gateway/commands/info"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/users"
 	"github.com/troupedb/troupe/gateway/session"
 )

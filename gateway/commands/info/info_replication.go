@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/storage/changelog"

@@ -1,17 +1,17 @@
 package info
 
 import (
-	"github.com/troupedb/troupe/gateway/archiver"
-	"github.com/troupedb/troupe/gateway/audit"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/backup/archiver"
+	"github.com/troupedb/troupe/gateway/backup/snapshot"
+	"github.com/troupedb/troupe/gateway/backup/standby"
+	"github.com/troupedb/troupe/gateway/node/audit"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/memory"
+	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/snapshot"
-	"github.com/troupedb/troupe/gateway/standby"
-	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/shard/admin"
 )

@@ -2,8 +2,8 @@ package persistence
 
 import (
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
+	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
 // Commands returns the commands that this package implements.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )

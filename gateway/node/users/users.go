@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/version"
+	"github.com/troupedb/troupe/gateway/router/replies"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"

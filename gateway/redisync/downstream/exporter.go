@@ -9,9 +9,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/backup/snapshot"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
 // Exporter serves the downstream Redis servers that are connected to this node.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/backup/snapshot"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )

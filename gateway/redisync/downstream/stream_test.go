@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/node/admission"
 )
 
 func newFollower(t *testing.T) *follower {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/invariants"
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/backup/snapshot"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
 // lagPollInterval is how often the masters are polled for their replication offsets.

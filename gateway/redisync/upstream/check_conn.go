@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/reply"
 )
 

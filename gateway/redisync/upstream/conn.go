@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/network"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )

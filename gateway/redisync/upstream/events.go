@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/node/admission"
 )
 
 // maxEvents is the number of uncollected events that an announcer keeps. Beyond that, the oldest event is dropped.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/config"
 )
 
 // uploadIdleTimeout is the longest allowed pause in an upload.

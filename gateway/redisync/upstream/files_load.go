@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )

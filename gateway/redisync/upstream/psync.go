@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/gateway/node/version"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )

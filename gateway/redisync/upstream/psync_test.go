@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/network"
-	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/version"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // Phase is the stage that an import has reached.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 )
 
 const (

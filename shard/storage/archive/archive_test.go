@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/snapshot/dump"
+	"github.com/troupedb/troupe/gateway/backup/snapshot/dump"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"

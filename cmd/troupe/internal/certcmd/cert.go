@@ -18,8 +18,8 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/config/conf"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/config/conf"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 //nolint:lll // The lines of a raw string literal cannot be wrapped.

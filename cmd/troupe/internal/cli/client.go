@@ -15,9 +15,9 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/suggest"
+	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
 // Timeouts for connecting to a node and for receiving its reply. ReplyTimeout is long because a reply may have to wait

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // Plural formats a number with a regular noun, as in "1 shard" and "2 shards".

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // CompleteSuggestions wraps every subcommand that connects to a node, so that the commands suggested in its output and

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/troupedb/troupe/actors/nodeauth"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // Names of the files in a directory created by `troupe cert`.

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // ClusterCommand returns `troupe cluster`. Its subcommands can connect to any node.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // The exit codes of `status`, other than 0 for success and 1 for an error.

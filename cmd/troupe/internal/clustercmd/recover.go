@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // recoverTimeout is how long `troupe cluster recover` waits for the surviving nodes to resume service. They normally

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 func shrinkCommand(node *cli.NodeClient) *cobra.Command {

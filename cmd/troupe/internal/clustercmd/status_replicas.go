@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // showSyncs writes the progress of a repair, and of the replacement of replicas.

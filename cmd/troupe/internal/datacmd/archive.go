@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/archiver/restore"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/backup/restore"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
+	"github.com/troupedb/troupe/gateway/backup/snapshot"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
-	"github.com/troupedb/troupe/gateway/snapshot"
-	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // uploadChunk is the number of file bytes sent to the node per command.

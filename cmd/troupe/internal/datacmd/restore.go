@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/archiver/restore"
+	"github.com/troupedb/troupe/gateway/backup/restore"
+	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
-	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/archiver/restore"
-	"github.com/troupedb/troupe/gateway/standby"
-	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/backup/restore"
+	"github.com/troupedb/troupe/gateway/backup/standby"
+	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // promotionTimeout is how long `standby promote` waits while the standby applies the remaining points.

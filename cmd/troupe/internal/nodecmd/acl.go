@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/config/conf"
+	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/config/conf"
 )
 
 // SettingFlag is a flag that sets the initial value of the setting with the same name.

@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/config/conf"
+	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/config/conf"
 )
 
 // Every setting has a flag, and every flag is also a configuration file directive, so all values reach the node through

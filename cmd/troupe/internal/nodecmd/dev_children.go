@@ -15,7 +15,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // Timeouts of `troupe dev`.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/config"
 )
 
 // noSave is the environment variable value that stands for --save "", because an empty variable counts as unset.

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // addTLSFlags adds a node's flags for client TLS.

@@ -1,4 +1,4 @@
-// Latency histograms, encoded as a flat list of bucket and count pairs. As in gateway/stats, bucket i counts the
+// Latency histograms, encoded as a flat list of bucket and count pairs. As in gateway/node/stats, bucket i counts the
 // commands that took less than 8 µs × √2^i and do not belong in an earlier bucket.
 
 const FIRST_BOUND_MILLIS = 0.008
