@@ -11,6 +11,13 @@ import (
 // its own layer or a lower one.
 var layers = []string{"cmd", "bench", "gateway", "coordinator", "shard", "actors", "proto"}
 
+// gatewayLayers orders the directories of gateway in the same way, starting with the package gateway itself. The
+// directories of one layer must not import each other.
+var gatewayLayers = [][]string{
+	{""}, {"admin"}, {"commands"}, {"redisync", "pubsub", "tracking"}, {"backup", "session"}, {"router"}, {"node"},
+	{"peer"}, {"eventloop", "resp"},
+}
+
 // allowedImporters maps each third-party library to the packages, including their subpackages, that may import it.
 // Tests may import any library.
 var allowedImporters = map[string][]string{
@@ -54,11 +61,30 @@ func layerOf(path string) int {
 	return slices.Index(layers, top)
 }
 
+// gatewayLayerOf returns the directory of gateway that contains a package, and its index in gatewayLayers or -1.
+func gatewayLayerOf(pkg string) (dir string, layer int) {
+	dir, _, _ = strings.Cut(strings.TrimPrefix(pkg+"/", "gateway/"), "/")
+	return dir, slices.IndexFunc(gatewayLayers, func(dirs []string) bool { return slices.Contains(dirs, dir) })
+}
+
+// mayImport reports whether the layers allow one package of the module to import another.
+func mayImport(importer, imported string) bool {
+	if !within(importer, "gateway") || !within(imported, "gateway") {
+		return layerOf(importer) <= layerOf(imported)
+	}
+	importerDir, importerLayer := gatewayLayerOf(importer)
+	importedDir, importedLayer := gatewayLayerOf(imported)
+	return importerDir == importedDir || importerLayer < importedLayer
+}
+
 func TestImportChain(t *testing.T) {
 	for _, s := range sources(t) {
 		if layerOf(s.path) < 0 {
 			t.Errorf("%s is not in one of the layers %v", s.path, layers)
 			continue
+		}
+		if _, layer := gatewayLayerOf(s.dir()); within(s.dir(), "gateway") && layer < 0 {
+			t.Errorf("%s is not in one of the directories %v", s.path, gatewayLayers)
 		}
 		if s.isTest() {
 			continue
@@ -71,8 +97,8 @@ func TestImportChain(t *testing.T) {
 			internal, inModule := strings.CutPrefix(name, module)
 			if !inModule {
 				checkLibraryImport(t, s.dir(), name, s.position(imp.Pos()))
-			} else if layerOf(internal) < layerOf(s.path) {
-				t.Errorf("%s: imports %s, which is in a higher layer", s.position(imp.Pos()), internal)
+			} else if !mayImport(s.dir(), internal) {
+				t.Errorf("%s: imports %s, which is not in a lower layer", s.position(imp.Pos()), internal)
 			}
 		}
 	}

@@ -1,3 +1,6 @@
-// Package backup has the tests that run continuous backups and standby clusters on whole nodes. They share a package,
-// because linking the server into a test binary takes several seconds.
+// Package backup groups the packages that copy a cluster's data out and back in. Package snapshot takes cluster-wide
+// snapshots, archiver writes continuous backups to an archive, restore reads them, and standby follows them.
+//
+// The package itself has only the tests that need whole nodes. They share it, because linking the server into a test
+// binary takes several seconds.
 package backup
