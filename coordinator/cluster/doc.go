@@ -19,6 +19,9 @@
 //   - leaveMachine decides how this node leaves the cluster, and a supervised actor drives it.
 //   - catalogWatcher publishes a Snapshot when the catalog or a member's reachability changes.
 //
+// The names of the files show the roles: join*.go has the steps of a node that starts, and leader*.go the duties of the
+// catalog's leader.
+//
 // Start loads the node's identity and Raft log, opens the control port, replays the log and starts gossip. It then
 // discovers other nodes and either bootstraps a cluster or asks to join one, listing the shards that are on its disk.
 // It fails if a live node has the same name. If the log shows that the node is already a member, the node immediately
