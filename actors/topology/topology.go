@@ -418,6 +418,16 @@ func (t *Topology) LocalIncarnation() IncarnationID {
 	return 0
 }
 
+// ShardCount returns the number of shards for which member n is the primary.
+func (t *Topology) ShardCount(n MemberNumber) (shards int) {
+	for i := range t.Assignments {
+		if t.Assignments[i].Primary == n {
+			shards++
+		}
+	}
+	return shards
+}
+
 // IsLocal reports whether the local node is the shard's primary. It is false for a shard that is newer than t.
 func (t *Topology) IsLocal(shard int) bool {
 	return shard < len(t.Assignments) && t.Assignments[shard].Primary == t.Self

@@ -33,6 +33,7 @@ var purePackages = []string{
 	"coordinator/dispatch",
 	"coordinator/cluster/failover",
 	"coordinator/cluster/join",
+	"coordinator/cluster/leave",
 	"coordinator/lua",
 	"coordinator/lua/codec",
 	"coordinator/lua/codegen",

@@ -64,8 +64,8 @@ func TestHeartbeatsAreBatched(t *testing.T) {
 func TestReportBeforeRaftStarts(t *testing.T) {
 	t.Parallel()
 	c := newCluster(&Options{Clock: clock.System()}, &localNode{})
-	if _, err := c.reports.handleRequest(t.Context(), transport.From{}, nil); !errors.Is(err, errNoLeader) {
-		t.Errorf("got error %v, want %v", err, errNoLeader)
+	if _, err := c.reports.handleRequest(t.Context(), transport.From{}, nil); !errors.Is(err, catalog.ErrNoLeader) {
+		t.Errorf("got error %v, want %v", err, catalog.ErrNoLeader)
 	}
 }
 

@@ -42,7 +42,7 @@ func (j *joiner) salvageWhenSpared(ctx context.Context) error {
 		switch {
 		case slices.ContainsFunc(topo.Assignments, onlyHere), j.net.recoveredClusterNode() != nil:
 			return u.Err
-		case current && shardCount(topo, topo.Self) == 0:
+		case current && topo.ShardCount(topo.Self) == 0:
 			j.salvaged = true
 			return u.Salvage()
 		}

@@ -3,8 +3,8 @@
 // or down, changes the voters and starts shard moves. The rest of the node sees the cluster as a series of
 // snapshots, which a Subscriber applies, and tells it about itself through a Reporter.
 //
-// The decisions are made by the pure state machines in packages catalog, consensus, failover and join. Cluster drives
-// them through these components:
+// The decisions are made by the pure state machines in packages catalog, consensus, failover, join and leave. Cluster
+// drives them through these components:
 //
 //   - store holds the catalog state, and raftGroup runs the Raft instance that updates it.
 //   - network owns the control port and gossip.
@@ -16,7 +16,7 @@
 //   - sealer seals the log of a failed primary on its replicas, through a supervised actor.
 //   - proposer submits entries to the catalog.
 //   - recoverer lets a cluster continue after it has permanently lost quorum.
-//   - leaveMachine decides how this node leaves the cluster, and a supervised actor drives it.
+//   - leaver takes this node out of the cluster, through a supervised actor.
 //   - catalogWatcher publishes a Snapshot when the catalog or a member's reachability changes.
 //
 // The names of the files show the roles: join*.go has the steps of a node that starts, and leader*.go the duties of the

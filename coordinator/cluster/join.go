@@ -275,7 +275,7 @@ func (j *joiner) joinProgress(err error) string {
 	}
 	if progress == "" {
 		progress = "trying to join the cluster: " + err.Error()
-		if errors.Is(err, errNoLeader) {
+		if errors.Is(err, catalog.ErrNoLeader) {
 			progress += ". Start the missing nodes. Only if they are permanently lost, run `troupe cluster recover " +
 				j.net.otherMemberFlags() + "`"
 		}

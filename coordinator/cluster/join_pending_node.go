@@ -35,7 +35,7 @@ func (p PendingNode) Topology() *topology.Topology {
 func (p PendingNode) Missing(ctx context.Context) Missing {
 	m := p.c.Missing(ctx)
 	if p.c.data.isOrphan() {
-		m.Nodes, m.Shards, m.Keys = []string{"all other nodes"}, shardCount(p.Topology(), 0), Unknown
+		m.Nodes, m.Shards, m.Keys = []string{"all other nodes"}, p.Topology().ShardCount(0), Unknown
 		m.WithoutCatalog = []string{p.c.opts.Name}
 	}
 	return m

@@ -138,10 +138,10 @@ func (l *leader) confirm() {
 	l.tasks.start(func() {
 		ctx, cancel := context.WithTimeout(l.tasks.ctx, confirmTimeout)
 		defer cancel()
-		err := errNoLeader
+		err := catalog.ErrNoLeader
 		if l.isLeaderInTerm(term) {
 			if err = l.raft.runner().ReadIndex(ctx); err == nil && !l.isLeaderInTerm(term) {
-				err = errNoLeader
+				err = catalog.ErrNoLeader
 			}
 		}
 		l.confirmed <- confirmation{heartbeats, term, err}
@@ -368,7 +368,7 @@ func (l *leader) respond(hb pendingHeartbeat, response catalog.HeartbeatResponse
 // handleRebalance receives a request to balance the shards immediately.
 func (l *leader) handleRebalance(context.Context, transport.From, []byte) ([]byte, error) {
 	if !l.raft.status().IsLeader {
-		return nil, errNoLeader
+		return nil, catalog.ErrNoLeader
 	}
 	l.rebalanceRequested.Store(true)
 	return nil, nil

@@ -125,7 +125,7 @@ func (rs *reports) fetch(ctx context.Context) (r Report, complete bool) {
 // handleRequest responds to a request for the leader's report.
 func (rs *reports) handleRequest(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
 	if !rs.raft.status().IsLeader {
-		return nil, errNoLeader
+		return nil, catalog.ErrNoLeader
 	}
 	r, complete := rs.reportWithPlan(ctx)
 	if !complete {

@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/leave"
 )
 
 // LeaveResult is what became of a node's shards in a Leave that did not fail.
@@ -30,7 +31,7 @@ const (
 // only if the error is nil.
 //
 // savesData means that this node has no Disk but saves the data when the whole cluster shuts down. If all members then
-// leave at once, the one with the lowest number stays and collects the shards of the others (see mustStay).
+// leave at once, the one with the lowest number stays and collects the shards of the others.
 //
 // drainClients is called when the node has no shards left, just before it is removed. It should wait for the node's
 // transactions to finish.
@@ -78,7 +79,7 @@ type leaver struct {
 	drainClients func()
 
 	timer      *time.Timer // fires when the machine must observe again
-	ended      chan error  // capacity 1; receives leaveMachine.err
+	ended      chan error  // capacity 1; receives leave.Machine.Err
 	operations sync.WaitGroup
 }
 
@@ -86,7 +87,7 @@ type leaver struct {
 type (
 	viewChanged       struct{}
 	operationFinished struct {
-		machine *leaveMachine // the machine for which the operation ran
+		machine *leave.Machine // the machine for which the operation ran
 		err     error
 	}
 )
@@ -94,7 +95,7 @@ type (
 // run starts a leaveActor, and forwards changes to it until the leave has ended or ctx is done. No operation is running
 // when run returns, so none can undo a later CancelLeave.
 func (l *leaver) run(ctx context.Context) error {
-	l.timer, l.ended = time.NewTimer(moveSampleInterval), make(chan error, 1)
+	l.timer, l.ended = time.NewTimer(leave.SampleInterval), make(chan error, 1)
 	defer l.timer.Stop()
 	operationCtx, cancel := context.WithCancel(ctx)
 	root := l.c.opts.System.Root
@@ -110,7 +111,7 @@ func (l *leaver) run(ctx context.Context) error {
 	}()
 	for {
 		changed := l.c.store.nextChange()
-		l.timer.Reset(moveSampleInterval) // The actor shortens this, unless it panics.
+		l.timer.Reset(leave.SampleInterval) // The actor shortens this, unless it panics.
 		root.Send(pid, viewChanged{})
 		select {
 		case err := <-l.ended:
@@ -125,26 +126,29 @@ func (l *leaver) run(ctx context.Context) error {
 	}
 }
 
-func (l *leaver) view() *leaveView {
+func (l *leaver) view() *leave.View {
 	c := l.c
-	v := &leaveView{
-		now: time.Now(), topo: c.store.topology(), isVoter: c.raft.status().Conf.IsVoter(c.self.id.RaftID),
-		alive: c.net.nodes.alive, left: c.net.nodes.left,
+	v := &leave.View{
+		Now: time.Now(), Topology: c.store.topology(), IsVoter: c.raft.status().Conf.IsVoter(c.self.id.RaftID),
+		Alive: c.net.nodes.alive, Left: c.net.nodes.left,
 	}
-	v.leasedUntil = v.now.Add(c.lease.remaining())
+	v.LeasedUntil = v.Now.Add(c.lease.remaining())
 	if node := c.self.serving.Load(); node != nil {
-		v.moves, v.failoverPending = node.MoveProgress(), node.FailoverPending()
+		v.FailoverPending = node.FailoverPending()
+		for _, m := range node.MoveProgress() {
+			v.Moves = append(v.Moves, leave.Move{Shard: m.Shard, Bytes: m.Bytes})
+		}
 	}
 	return v
 }
 
-// leaveActor drives a leaveMachine. Each operation runs on a goroutine, whose result is another message. After a
+// leaveActor drives a leave.Machine. Each operation runs on a goroutine, whose result is another message. After a
 // restart the leave begins again, which is safe because every operation can be repeated.
 type leaveActor struct {
 	*leaver
 	ctx     context.Context // for the operations
 	cancel  context.CancelFunc
-	machine *leaveMachine // nil until the first viewChanged
+	machine *leave.Machine // nil until the first viewChanged
 }
 
 // Receive implements actor.Actor.
@@ -156,27 +160,27 @@ func (a *leaveActor) Receive(ctx actor.Context) {
 	case viewChanged:
 		v := a.view()
 		if a.machine == nil {
-			a.machine = newLeaveMachine(a.c.opts.Disk != nil, a.savesData, v)
+			a.machine = leave.NewMachine(a.c.opts.Disk != nil, a.savesData, v)
 			a.enterState(ctx.Self())
 		}
 		a.observe(ctx.Self(), v)
 	case operationFinished:
-		if msg.machine == a.machine && a.machine.state != leaveEnded {
+		if msg.machine == a.machine && a.machine.State() != leave.Ended {
 			v := a.view()
-			a.machine.finish(msg.err, v)
+			a.machine.Finish(msg.err, v)
 			a.enterState(ctx.Self())
 			a.observe(ctx.Self(), v)
 		}
 	}
 }
 
-func (a *leaveActor) observe(self *actor.PID, v *leaveView) {
-	before := a.machine.state
-	next := a.machine.observe(v)
-	if a.machine.state != before {
+func (a *leaveActor) observe(self *actor.PID, v *leave.View) {
+	before := a.machine.State()
+	next := a.machine.Observe(v)
+	if a.machine.State() != before {
 		a.enterState(self)
 	}
-	if a.machine.state != leaveEnded {
+	if a.machine.State() != leave.Ended {
 		a.timer.Reset(time.Until(next))
 	}
 }
@@ -197,21 +201,21 @@ func (a *leaveActor) enterState(self *actor.PID) {
 			return err
 		})
 	}
-	switch machine.state {
-	case leaveMarking:
+	switch machine.State() {
+	case leave.Marking:
 		propose(catalog.NewLeaving(c.self.id.ID, c.opts.Clock.UnixMilli()))
-	case leaveStaying:
+	case leave.Staying:
 		propose(catalog.NewStay(c.self.id.ID, c.opts.Clock.UnixMilli()))
-	case leaveDisconnecting:
+	case leave.Disconnecting:
 		start(func() error {
 			a.drainClients()
 			return nil
 		})
-	case leaveRemoving:
+	case leave.Removing:
 		propose(catalog.NewLeft(c.self.id.ID))
-	case leaveEnded:
+	case leave.Ended:
 		select {
-		case a.ended <- machine.err:
+		case a.ended <- machine.Err():
 		default: // The leave had already ended before a restart.
 		}
 	}

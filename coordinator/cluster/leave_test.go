@@ -113,7 +113,7 @@ func TestLeaveWithoutQuorum(t *testing.T) {
 	g.waitVoters(3)
 	g.nodes[1].stop()
 	g.nodes[2].stop()
-	if _, err := g.nodes[0].Leave(testContext(t), false, func() {}); !errors.Is(err, errNoLeader) {
+	if _, err := g.nodes[0].Leave(testContext(t), false, func() {}); !errors.Is(err, catalog.ErrNoLeader) {
 		t.Errorf("Leave returned %v", err)
 	}
 }
@@ -129,7 +129,7 @@ func TestDrain(t *testing.T) {
 	}
 	g.waitAll("the drain to finish", func(n *node) bool {
 		topo := n.Topology()
-		return shardCount(topo, 1) == 0 && topo.Member(1).State == topology.Leaving && !slices.Contains(topo.Voters, 1)
+		return topo.ShardCount(1) == 0 && topo.Member(1).State == topology.Leaving && !slices.Contains(topo.Voters, 1)
 	})
 	if !g.nodes[0].serves() {
 		t.Error("the drained node has stopped serving its clients")
@@ -160,7 +160,7 @@ func TestRemove(t *testing.T) {
 	})
 	g.waitAll("new primaries", func(n *node) bool {
 		topo := n.Topology()
-		return len(topo.Members) == 2 && shardCount(topo, 1) == 0 && topo.Assignments[0].LostAt != 0
+		return len(topo.Members) == 2 && topo.ShardCount(1) == 0 && topo.Assignments[0].LostAt != 0
 	})
 	g.waitAll("the node to leave the raft group", func(n *node) bool {
 		return !n.store.raftStatus().Conf.Contains(before.RaftID)

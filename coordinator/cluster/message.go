@@ -280,12 +280,12 @@ func encodeResult(r catalog.Result) []byte {
 	return troupev1.Encode(m)
 }
 
-// parseResult returns errNoLeader if the entry has not reached a leader.
+// parseResult returns catalog.ErrNoLeader if the entry has not reached a leader.
 func parseResult(b []byte) (catalog.Result, error) {
 	var m troupev1.ProposalResult
 	v := validator{troupev1.Decode(b, &m)}
 	if m.NoLeader {
-		return catalog.Result{}, errNoLeader
+		return catalog.Result{}, catalog.ErrNoLeader
 	}
 	r := catalog.Result{
 		Epoch: m.Epoch, Refused: catalog.Refusal(v.below(m.Refusal, 1<<8)), Number: v.member(m.Member), Move: m.Move,

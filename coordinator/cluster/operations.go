@@ -126,7 +126,7 @@ func (c *Cluster) Rebalance(ctx context.Context) (moves int, err error) {
 	case c.raft.status().IsLeader:
 		c.leader.rebalanceRequested.Store(true)
 	case addr == "":
-		return 0, errNoLeader
+		return 0, catalog.ErrNoLeader
 	default:
 		_, err = c.net.transport.Request(ctx, addr, kindRebalance, nil)
 	}

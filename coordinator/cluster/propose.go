@@ -25,9 +25,6 @@ const (
 	prerequisiteWait = 500 * time.Millisecond
 )
 
-// errNoLeader means that the catalog has no leader, or that the leader is unreachable.
-var errNoLeader = errors.New("the catalog has no leader: a majority of the voters must be up")
-
 var errStopped = errors.New("the node is stopping")
 
 // errOutcomeForgotten means that a request was repeated too late for the catalog to know whether it has been applied.
@@ -93,7 +90,7 @@ func (p *proposer) proposeOnce(ctx context.Context, e *catalog.Entry, timeout ti
 	}
 	addr := p.raft.leaderAddr()
 	if addr == "" {
-		return catalog.Result{}, errNoLeader
+		return catalog.Result{}, catalog.ErrNoLeader
 	}
 	return p.proposeAt(ctx, addr, kindLeaderPropose, e)
 }

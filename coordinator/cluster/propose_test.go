@@ -61,14 +61,15 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 	}
 }
 
-// TestNoLeaderCrossesTheNetwork verifies that a joining node can recognize errNoLeader in another node's response.
+// TestNoLeaderCrossesTheNetwork verifies that a joining node can recognize catalog.ErrNoLeader in another node's
+// response.
 func TestNoLeaderCrossesTheNetwork(t *testing.T) {
 	p := &proposer{raft: &raftGroup{}}
 	reply, err := p.handlePropose(t.Context(), transport.From{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := parseResult(reply); !errors.Is(err, errNoLeader) {
-		t.Errorf("got error %v, want %v", err, errNoLeader)
+	if _, err := parseResult(reply); !errors.Is(err, catalog.ErrNoLeader) {
+		t.Errorf("got error %v, want %v", err, catalog.ErrNoLeader)
 	}
 }

@@ -75,7 +75,7 @@ func TestFailover(t *testing.T) {
 	g.partition(lost, true)
 	failedOver := func(n *node) bool {
 		topo := n.Topology()
-		return shardCount(topo, before.Number) == 0 && shardCount(topo, candidate.Topology().Self) == 8
+		return topo.ShardCount(before.Number) == 0 && topo.ShardCount(candidate.Topology().Self) == 8
 	}
 	g.wait("the failover", func() bool { return failedOver(candidate) && failedOver(other) })
 	topo := candidate.Topology()
@@ -124,7 +124,7 @@ func TestFailoverPrecedesRejoin(t *testing.T) {
 	g.wait("the shards to reach the disk", func() bool { return len(disk.StoredShards()) == 6 })
 	n = g.start(g.restartOptions(n, true))
 	topo := n.Topology()
-	if shardCount(topo, topo.Self) != 0 || shardCount(topo, g.nodes[0].Topology().Self) != 12 ||
+	if topo.ShardCount(topo.Self) != 0 || topo.ShardCount(g.nodes[0].Topology().Self) != 12 ||
 		disk.movedAside > 0 {
 		t.Errorf("%+v\n%s", topo.Assignments, n.log.text.String())
 	}

@@ -27,7 +27,7 @@ func (c *Cluster) Resume(ctx context.Context, name string) error {
 // handleResume receives a request from Cluster.Resume.
 func (rs *reports) handleResume(_ context.Context, _ transport.From, name []byte) ([]byte, error) {
 	if !rs.raft.status().IsLeader {
-		return nil, errNoLeader
+		return nil, catalog.ErrNoLeader
 	}
 	return nil, rs.resume(string(name))
 }

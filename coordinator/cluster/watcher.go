@@ -159,7 +159,7 @@ func (w *catalogWatcher) updateSuspicion(topo *topology.Topology) map[topology.M
 	for i := range topo.Members {
 		if m := &topo.Members[i]; m.Number != topo.Self {
 			down := w.net.nodes.unresponsive(m.ID)
-			drained := w.net.nodes.left(m.ID) && shardCount(topo, m.Number) == 0
+			drained := w.net.nodes.left(m.ID) && topo.ShardCount(m.Number) == 0
 			suspected[m.Number] = down && !drained || m.State == topology.Down
 			unresponsive[w.net.actorAddr(m)] = down
 		}
@@ -196,23 +196,23 @@ func (w *catalogWatcher) logChanges(last, topo *topology.Topology) {
 			}
 		}
 		switch down := m.State == topology.Down; {
-		case down && prevState != topology.Down && m.Restarting && !m.BadDisk && shardCount(topo, m.Number) == 0 &&
-			(last == nil || shardCount(last, m.Number) == 0):
+		case down && prevState != topology.Down && m.Restarting && !m.BadDisk && topo.ShardCount(m.Number) == 0 &&
+			(last == nil || last.ShardCount(m.Number) == 0):
 			log.Info("node stopped after handing off its shards", "node", m.Name)
-		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0 && last != nil &&
-			shardCount(last, m.Number) > 0:
+		case down && prevState != topology.Down && topo.ShardCount(m.Number) == 0 && last != nil &&
+			last.ShardCount(m.Number) > 0:
 			log.Warn("node down: its shards have been reassigned", "node", m.Name,
-				"shards", shardCount(last, m.Number))
-		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0:
+				"shards", last.ShardCount(m.Number))
+		case down && prevState != topology.Down && topo.ShardCount(m.Number) == 0:
 			log.Warn("node down: no shards affected", "node", m.Name)
 		case down && prevState != topology.Down && topo.CanFailOver(m.Number) && m.Stop == topology.NotStopping:
-			log.Warn("node down: failing over to a replica", "node", m.Name, "shards", shardCount(topo, m.Number))
+			log.Warn("node down: failing over to a replica", "node", m.Name, "shards", topo.ShardCount(m.Number))
 		case down && prevState != topology.Down && m.DiskID != 0:
 			log.Warn("node down: its shards are unavailable until it restarts from disk",
-				"node", m.Name, "shards", shardCount(topo, m.Number))
+				"node", m.Name, "shards", topo.ShardCount(m.Number))
 		case down && prevState != topology.Down:
 			log.Warn("node down: its shards are unavailable until it returns or is removed",
-				"node", m.Name, "shards", shardCount(topo, m.Number),
+				"node", m.Name, "shards", topo.ShardCount(m.Number),
 				"action", "its data is not on disk, so check `troupe cluster status` before you restart or remove it")
 		case !down && prevState == topology.Down:
 			log.Info("node up", "node", m.Name)
@@ -283,15 +283,6 @@ func (w *catalogWatcher) logMembershipChanges(last, topo *topology.Topology) {
 	}
 }
 
-func shardCount(topo *topology.Topology, n topology.MemberNumber) (shards int) {
-	for _, a := range topo.Assignments {
-		if a.Primary == n {
-			shards++
-		}
-	}
-	return shards
-}
-
 // errRemoved means that the cluster removed this node while it was running with data on its disk.
 var errRemoved = errors.New("this node was removed from the cluster: restart it to move its outdated data aside and " +
 	"rejoin empty")
@@ -299,7 +290,7 @@ var errRemoved = errors.New("this node was removed from the cluster: restart it 
 // handleRemoval reports whether this node has just been removed from the catalog while it has shards on its disk. If
 // so, it also stops the node from rejoining automatically, which would discard those shards.
 func (w *catalogWatcher) handleRemoval(last, topo *topology.Topology) bool {
-	return w.opts.Disk != nil && last != nil && topo.Self == 0 && shardCount(last, last.Self) > 0 &&
+	return w.opts.Disk != nil && last != nil && topo.Self == 0 && last.ShardCount(last.Self) > 0 &&
 		!w.joiner.leaving.Swap(true)
 }
 

@@ -1,6 +1,10 @@
 package catalog
 
-import "github.com/troupedb/troupe/actors/topology"
+import (
+	"errors"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
 
 // Refusal is the reason why an entry was refused. It implements error.
 type Refusal uint8
@@ -165,3 +169,6 @@ func refuse(r Refusal) Result { return Result{Refused: r} }
 func unchanged() Result { return Result{} }
 
 func changed() Result { return Result{Changed: true} }
+
+// ErrNoLeader means that the catalog has no leader, or that the leader is unreachable.
+var ErrNoLeader = errors.New("the catalog has no leader: a majority of the voters must be up")
