@@ -29,23 +29,66 @@ func (mgr *Manager) mayHaveCopy(base topology.Base) bool {
 	return base.Log != 0 && (base.Log == mgr.opts.Topology.Load().LocalIncarnation() || mgr.findLocal(base.Log) != nil)
 }
 
+// copyRule says which copy of a shard becomes the data of its new primary.
+type copyRule uint8
+
+const (
+	useNoCopy      copyRule = iota // The shard is not opened from a copy.
+	useCurrentCopy                 // The shard's data must descend from the copy.
+	useStoredCopy                  // As useCurrentCopy, but a power failure may have cut the copy short of the base.
+	useNewestCopy                  // The node's newest copy is used, whatever it lacks.
+)
+
+// chooseCopyRule returns the rule for a shard with the given kind of origin. restarted means that a restart has
+// interrupted the promotion, after which the catalog has matched the shard with a copy on this node's disk. replicated
+// means that this process has replicated the log of the previous primary.
+func chooseCopyRule(kind topology.OriginKind, restarted, replicated bool) copyRule {
+	switch kind {
+	case topology.OriginStaleReplica:
+		return useNewestCopy // The catalog has recorded the loss.
+	case topology.OriginFailedOver:
+		if !replicated && !restarted {
+			return useNoCopy // Without the failed primary's log, an earlier copy could lack acknowledged writes.
+		}
+	}
+	if restarted {
+		return useStoredCopy
+	}
+	return useCurrentCopy
+}
+
+// accepts reports whether the rule lets c become the data of the shard with assignment a.
+func (r copyRule) accepts(a *topology.Assignment, c replay.Shard) bool {
+	switch r {
+	case useCurrentCopy:
+		return continues(a, c)
+	case useStoredCopy:
+		return continues(a, c) || c.Base.Log == a.Origin.Base.Log && c.Epoch == a.SinceEpoch-1
+	}
+	return r == useNewestCopy
+}
+
 // Promote implements shardtable.Replicas. It moves the shards whose epochs have ended in topo to the table of copies,
 // and then takes the given shards from the table. After a failover, it first waits for up to promotionDelay, because
 // the failed primary may still be serving reads.
 func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]replay.Shard {
-	// A promotion in the first topology was interrupted by a restart, and the catalog has matched it with a copy.
-	resumed, hasLog := !mgr.copies.hasTopology(), map[topology.IncarnationID]bool{}
+	restarted, hasLog := !mgr.copies.hasTopology(), map[topology.IncarnationID]bool{}
 	for _, r := range mgr.localReplicas() {
 		r.applyTopology(topo)
 		hasLog[r.primary.IncarnationID] = true
 	}
-	// Without the failed primary's log, an earlier copy could lack acknowledged writes. A replica that has kept the
-	// origin from an earlier topology has already ended that log.
-	shards = slices.DeleteFunc(slices.Clone(shards), func(n int) bool {
+	rules := map[int]copyRule{}
+	var stale []int
+	for _, n := range shards {
 		origin := topo.Assignments[n].Origin
-		return origin.Kind == topology.OriginFailedOver && !hasLog[origin.From] && !resumed &&
-			origin != mgr.copies.assignment(n).Origin
-	})
+		// A replica that has kept the origin from an earlier topology has already ended the log.
+		replicated := hasLog[origin.From] || origin == mgr.copies.assignment(n).Origin
+		rules[n] = chooseCopyRule(origin.Kind, restarted, replicated)
+		if rules[n] == useNewestCopy {
+			stale = append(stale, n)
+		}
+	}
+	shards = slices.DeleteFunc(slices.Clone(shards), func(n int) bool { return rules[n] == useNoCopy })
 	// The links must carry a shard before its Opened record is logged, and the backlog keeps it for later links.
 	mgr.selectShards(topo)
 	if len(shards) > 0 {
@@ -56,8 +99,7 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	if slices.ContainsFunc(shards, func(n int) bool { return topo.Assignments[n].Origin.IsFailover() }) {
 		mgr.waitOutLeases(topo)
 	}
-	isStale := func(n int) bool { return topo.Assignments[n].Origin.Kind == topology.OriginStaleReplica }
-	mgr.collectStale(topo, slices.DeleteFunc(slices.Clone(shards), func(n int) bool { return !isStale(n) }))
+	mgr.collectStale(topo, stale)
 	// The copies arrive asynchronously, because a replica must first apply its log up to the switchover or the cut.
 	// localReplica.release requests a copy after a switchover, and localReplica.endAt does so after a failover. The
 	// node's own shards are added by PutCopy.
@@ -67,17 +109,13 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	promoted := map[int]replay.Shard{}
 	for _, n := range shards {
 		a := &topo.Assignments[n]
-		promoted[n] = mgr.copies.take(n, func(c replay.Shard) bool {
-			// After a power failure, the copy can end before the base.
-			return isStale(n) || continues(a, c) ||
-				resumed && c.Base.Log == a.Origin.Base.Log && c.Epoch == a.SinceEpoch-1
-		})
+		promoted[n] = mgr.copies.take(n, func(c replay.Shard) bool { return rules[n].accepts(a, c) })
 		if invariants.Enabled && a.Origin.Kind == topology.OriginFailedOver {
 			mgr.assertLeaseExpired(a.Origin.From) // failover.md, invariant 1
 		}
 		// The catalog switches a shard over only to a node that has its data (replication.md, invariant I5). Only
 		// a restart can cost the copy.
-		if invariants.Enabled && a.Origin.Kind == topology.OriginSwitchedOver && promoted[n].KS == nil && !resumed &&
+		if invariants.Enabled && a.Origin.Kind == topology.OriginSwitchedOver && promoted[n].KS == nil && !restarted &&
 			mgr.ctx.Err() == nil {
 			panic(fmt.Sprintf("replication: I5: shard %d is promoted without the copy at %+v", n, a.Origin.Base))
 		}
