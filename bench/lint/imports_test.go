@@ -25,6 +25,7 @@ var allowedImporters = map[string][]string{
 	"github.com/KimMachineGun/automemlimit":   {"gateway/node/memory"},
 	"github.com/anishathalye/porcupine":       {"bench"},
 	"github.com/asynkron/protoactor-go":       {"actors", "shard", "coordinator", "gateway", "cmd/server"},
+	"github.com/cockroachdb/datadriven":       {"bench/transcripttest"},
 	"github.com/coreos/go-systemd/v22":        {"cmd/troupe"},
 	"github.com/google/go-containerregistry":  {"cmd/package"},
 	"golang.org/x/crypto/x509roots/fallback":  {"cmd/package"},

@@ -1,19 +1,15 @@
 package catalog
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/transcripttest"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
-
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
 
 // id returns the node ID that a letter stands for.
 func id(letter string) string { return strings.Repeat(letter, 40) }
@@ -355,38 +351,10 @@ func formatState(s *State) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// TestTranscripts runs testdata/*.txt. Each block is a command, a "----" line and the expected output.
+// TestTranscripts runs the files in testdata.
 func TestTranscripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatal("no transcripts", err)
-	}
-	for _, file := range files {
-		t.Run(filepath.Base(file), func(t *testing.T) {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			tr := &transcript{s: New(), moves: map[int]uint64{}}
-			var got []string
-			for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
-				command, want, _ := strings.Cut(block, "\n----\n")
-				comment := ""
-				for strings.HasPrefix(command, "#") {
-					line, rest, _ := strings.Cut(command, "\n")
-					comment, command = comment+line+"\n", rest
-				}
-				output := tr.run(strings.TrimSuffix(command, "\n----"))
-				if output != want && !*rewrite {
-					t.Errorf("%s\n%s\nwant\n%s", command, output, want)
-				}
-				got = append(got, comment+strings.TrimSuffix(command, "\n----")+"\n----\n"+output)
-			}
-			if *rewrite {
-				if err := os.WriteFile(file, []byte(strings.Join(got, "\n\n")+"\n"), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
-		})
-	}
+	transcripttest.Run(t, func() transcripttest.Machine {
+		tr := &transcript{s: New(), moves: map[int]uint64{}}
+		return tr.run
+	})
 }
