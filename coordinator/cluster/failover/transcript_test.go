@@ -2,23 +2,18 @@ package failover
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/transcripttest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
-
-// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
-// consists of optional comments, a command, a line of four dashes, and the expected actions, followed by the state of
-// each seal in progress. Replicas are letters, and a replica that is down has a capital letter. The commands are:
+// TestTranscripts runs the files in testdata. The output lists the actions, followed by the state of each seal in
+// progress. Replicas are letters, and a replica that is down has a capital letter. The commands are:
 //
 //	seal PRIMARY VERSION REPLICAS NEEDS       makes a request, whose NEEDS are like ab,c; requests are numbered from 1
 //	quorum ATTEMPT confirmed|lost             delivers the result of a ConfirmQuorum
@@ -26,35 +21,10 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	fail ATTEMPT REPLICA                      fails a SendSeal
 //	timer ATTEMPT                             lets a timer expire
 func TestTranscripts(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no transcripts: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
-	}
-}
-
-func runTranscript(t *testing.T, path string) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	tr, events := &transcript{}, strings.Split(strings.TrimSpace(string(content)), "\n\n")
-	for i, event := range events {
-		input, want, _ := strings.Cut(event, "\n----\n")
-		command := input[strings.LastIndexByte(input, '\n')+1:]
-		got := tr.format(tr.run(strings.Fields(command)))
-		if got != want && !*rewrite {
-			t.Fatalf("event %d, %s:\ngot:\n%s\nwant:\n%s", i+1, command, got, want)
-		}
-		events[i] = input + "\n----\n" + got
-	}
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(strings.Join(events, "\n\n")+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	transcripttest.Run(t, func() transcripttest.Machine {
+		tr := &transcript{}
+		return func(command string) string { return tr.format(tr.run(strings.Fields(command))) }
+	})
 }
 
 // transcript holds the state of one transcript while it runs.
