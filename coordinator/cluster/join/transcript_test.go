@@ -2,59 +2,29 @@ package join
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/transcripttest"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/consensus"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
-
-// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
-// consists of optional comments, a command, a line of four dashes, and the expected step. A command begins with the
-// time in milliseconds:
+// TestTranscripts runs the files in testdata. The output is the next step. A command begins with the time in
+// milliseconds:
 //
 //	TIME start|bootstrap         creates the Joiner
 //	TIME observe EPOCH FACT...   delivers an observation; the facts are leader, listed, member, data, replaced,
 //	                             outdated and dispensable
 //	TIME response OUTCOME        delivers "accepted", "unreachable" or the name of a refusal
 func TestTranscripts(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no transcripts: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
-	}
-}
-
-func runTranscript(t *testing.T, path string) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	j, events := &Joiner{}, strings.Split(strings.TrimSpace(string(content)), "\n\n")
-	for i, event := range events {
-		input, want, _ := strings.Cut(event, "\n----\n")
-		command := input[strings.LastIndexByte(input, '\n')+1:]
-		got := format(run(j, strings.Fields(command)))
-		if got != want && !*rewrite {
-			t.Fatalf("event %d, %s:\ngot:\n%s\nwant:\n%s", i+1, command, got, want)
-		}
-		events[i] = input + "\n----\n" + got
-	}
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(strings.Join(events, "\n\n")+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	transcripttest.Run(t, func() transcripttest.Machine {
+		j := &Joiner{}
+		return func(command string) string { return format(run(j, strings.Fields(command))) }
+	})
 }
 
 func number(word string) int64 {
