@@ -2,21 +2,17 @@ package primary
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/transcripttest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
-
-// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
-// consists of optional comments, a command, a line of four dashes, and the expected actions, followed by the machine's
-// state. SHARDS is a list such as 0,1, and every command that delivers a result also accepts "error". The commands are:
+// TestTranscripts runs the files in testdata. The output lists the actions, followed by the machine's state. SHARDS is
+// a list such as 0,1, and every command that delivers a result also accepts "error". The commands are:
 //
 //	view EPOCH [confirmed=SHARDS] [missing=SHARDS] [awaited=SHARDS] [returning=SHARDS] [stale] [leaving] [gone]
 //	tick [COUNT] [suspected] [unresponsive] [outgrown]
@@ -26,37 +22,16 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	sent [busy] [full]
 //	switchover SHARDS, sealed, switched EPOCH
 func TestTranscripts(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no transcripts: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
-	}
-}
-
-func runTranscript(t *testing.T, path string) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, events := New(), strings.Split(strings.TrimSpace(string(content)), "\n\n")
-	for i, event := range events {
-		input, want, _ := strings.Cut(event, "\n----\n")
-		command := input[strings.LastIndexByte(input, '\n')+1:]
-		got := formatActions(run(m, uint64(i), strings.Fields(command))) + fmt.Sprintf("[%s, %s]",
-			[...]string{"detached", "connecting", "streaming", "disconnected", "stopped"}[m.link],
-			[...]string{"asynchronous", "catching up", "joining", "listed"}[m.membership])
-		if got != want && !*rewrite {
-			t.Fatalf("event %d, %s:\ngot:\n%s\nwant:\n%s", i+1, command, got, want)
+	transcripttest.Run(t, func() transcripttest.Machine {
+		m, event := New(), uint64(0)
+		return func(command string) string {
+			actions := run(m, event, strings.Fields(command))
+			event++
+			return formatActions(actions) + fmt.Sprintf("[%s, %s]",
+				[...]string{"detached", "connecting", "streaming", "disconnected", "stopped"}[m.link],
+				[...]string{"asynchronous", "catching up", "joining", "listed"}[m.membership])
 		}
-		events[i] = input + "\n----\n" + got
-	}
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(strings.Join(events, "\n\n")+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 var errInjected = errors.New("injected error")
