@@ -1,19 +1,15 @@
 package replica
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/transcripttest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
-
-// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
-// consists of optional comments, a command, a line of four dashes, and the expected output. The commands are:
+// TestTranscripts runs the files in testdata. The commands are:
 //
 //	records FROM TO                receives the records between two positions
 //	frame NAME, request NAME       receives another frame or a request
@@ -30,36 +26,14 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //
 // The output lists the popped entries, and ends with the machine's positions and the sizes of its queue.
 func TestTranscripts(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no transcripts: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
-	}
-}
-
-func runTranscript(t *testing.T, path string) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, events := &Machine{}, strings.Split(strings.TrimSpace(string(content)), "\n\n")
-	for i, event := range events {
-		input, want, _ := strings.Cut(event, "\n----\n")
-		command := input[strings.LastIndexByte(input, '\n')+1:]
-		got := run(m, strings.Fields(command)) + fmt.Sprintf("applied=%d committed=%d stored=%d ready=%dB waiting=%dB",
-			m.applied, m.Committed(), m.Stored(), m.ReadyBytes(), m.UncommittedBytes())
-		if got != want && !*rewrite {
-			t.Fatalf("event %d, %s:\ngot:\n%s\nwant:\n%s", i+1, command, got, want)
+	transcripttest.Run(t, func() transcripttest.Machine {
+		m := &Machine{}
+		return func(command string) string {
+			output := run(m, strings.Fields(command))
+			return output + fmt.Sprintf("applied=%d committed=%d stored=%d ready=%dB waiting=%dB",
+				m.applied, m.Committed(), m.Stored(), m.ReadyBytes(), m.UncommittedBytes())
 		}
-		events[i] = input + "\n----\n" + got
-	}
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(strings.Join(events, "\n\n")+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 // run executes a command, and returns the lines of its output. It panics if the command is malformed.
