@@ -1,24 +1,19 @@
 package commit
 
 import (
-	"flag"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/transcripttest"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
-
-// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
-// consists of optional comments, a command, a line of four dashes, and the expected actions. The coordinator runs on
-// node 1, which has shard 0. Node 2 has shards 1 and 3, and node 3 has shard 2. Transactions are written as
-// home.epoch.seq, and shards in the output as shard@epoch. These commands play the caller:
+// TestTranscripts runs the files in testdata. The output lists the actions. The coordinator runs on node 1, which has
+// shard 0. Node 2 has shards 1 and 3, and node 3 has shard 2. Transactions are written as home.epoch.seq, and shards in
+// the output as shard@epoch. These commands play the caller:
 //
 //	start [local-home]         starts the first attempt of a new saga
 //	retry                      starts the saga's next attempt
@@ -44,35 +39,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //
 // The invariants are checked after every action, even without the build tag.
 func TestTranscripts(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no transcripts: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
-	}
-}
-
-func runTranscript(t *testing.T, path string) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, events := newTestCluster(), strings.Split(strings.TrimSpace(string(content)), "\n\n")
-	for i, event := range events {
-		input, want, _ := strings.Cut(event, "\n----\n")
-		command := input[strings.LastIndexByte(input, '\n')+1:]
-		got := c.run(command)
-		if got != want && !*rewrite {
-			t.Fatalf("event %d, %s:\ngot:\n%s\nwant:\n%s", i+1, command, got, want)
-		}
-		events[i] = input + "\n----\n" + got
-	}
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(strings.Join(events, "\n\n")+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	transcripttest.Run(t, func() transcripttest.Machine { return newTestCluster().run })
 }
 
 // args holds a command's arguments. Its methods panic if a transcript is malformed.
