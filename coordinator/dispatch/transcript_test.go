@@ -1,26 +1,21 @@
 package dispatch
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/transcripttest"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
-
-// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
-// consists of optional comments, a command, a line of four dashes, and the expected output, which ends with the state
-// of the attempt. All events concern one saga, and its attempt 1 unless they have the option attempt=N. A shard replies
-// to a round with its own number. The commands are:
+// TestTranscripts runs the files in testdata. The output ends with the state of the attempt. All events concern one
+// saga, and its attempt 1 unless they have the option attempt=N. A shard replies to a round with its own number. The
+// commands are:
 //
 //	run ROUND SHARDS [busy=SHARDS] [fail=SHARDS] [vote] [pause]  "pause" stops before Table.Dispatched
 //	resume                              calls Table.Dispatched for a paused round
@@ -32,35 +27,10 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	committed                           delivers the Commit for prepared branches
 //	tick COUNT [millis=INTERVAL] [failed]  "failed" means that the catalog has recorded the coordinator's failure
 func TestTranscripts(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no transcripts: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
-	}
-}
-
-func runTranscript(t *testing.T, path string) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, events := &testNode{waiting: map[int]func(){}}, strings.Split(strings.TrimSpace(string(content)), "\n\n")
-	for i, event := range events {
-		input, want, _ := strings.Cut(event, "\n----\n")
-		command := input[strings.LastIndexByte(input, '\n')+1:]
-		got := n.run(strings.Fields(command))
-		if got != want && !*rewrite {
-			t.Fatalf("event %d, %s:\ngot:\n%s\nwant:\n%s", i+1, command, got, want)
-		}
-		events[i] = input + "\n----\n" + got
-	}
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(strings.Join(events, "\n\n")+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	transcripttest.Run(t, func() transcripttest.Machine {
+		n := &testNode{waiting: map[int]func(){}}
+		return func(command string) string { return n.run(strings.Fields(command)) }
+	})
 }
 
 // args holds the words of a command. Its methods panic if a transcript is malformed.
