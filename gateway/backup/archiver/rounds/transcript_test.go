@@ -2,10 +2,7 @@ package rounds
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,15 +10,13 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/transcripttest"
 	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
-
-// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
-// consists of optional comments, commands, a line of four dashes, and the actions that result from the commands. The
-// cluster has the nodes a and b with one shard each. The commands are:
+// TestTranscripts runs the files in testdata. The output lists the actions that result from the commands. The cluster
+// has the nodes a and b with one shard each. The commands are:
 //
 //	tick DURATION            lets time pass, and ticks
 //	hurry                    delivers a node's request for a round
@@ -36,40 +31,10 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	loading yes|no           begins or ends the loading of an import
 //	clock DURATION           changes the wall clock
 func TestTranscripts(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no transcripts: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
-	}
-}
-
-func runTranscript(t *testing.T, path string) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := newHarness()
-	var events []string
-	for event := range strings.SplitSeq(strings.TrimSpace(string(content)), "\n\n") {
-		input, _, _ := strings.Cut(event, "----")
-		output := ""
-		for line := range strings.Lines(input) {
-			if !strings.HasPrefix(line, "#") {
-				output += h.run(strings.Fields(line))
-			}
-		}
-		events = append(events, strings.TrimSpace(input)+"\n----\n"+output)
-		if got := strings.TrimSpace(events[len(events)-1]); got != event && !*rewrite {
-			t.Fatalf("got:\n%s\nwant:\n%s", got, event)
-		}
-	}
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(strings.Join(events, "\n")), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
+	transcripttest.Run(t, func() transcripttest.Machine {
+		h := newHarness()
+		return func(command string) string { return h.run(strings.Fields(command)) }
+	})
 }
 
 type harness struct {
