@@ -1,21 +1,17 @@
 package txn
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/transcripttest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
-
-// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
-// consists of optional comments, a command, a line of four dashes, and the expected actions. Transactions are written
-// as home.epoch.seq, and shards in the output as shard@epoch. The commands are:
+// TestTranscripts runs the files in testdata. The output lists the actions. Transactions are written as home.epoch.seq,
+// and shards in the output as shard@epoch. The commands are:
 //
 //	begin HOME [former]             issues an ID, at the home's former primary if so requested
 //	begin HOME timeouts=COUNT       issues an ID for a saga whose earlier attempts have timed out
@@ -40,40 +36,18 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //
 // After every event, each shard's log and snapshot must reproduce its tables.
 func TestTranscripts(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no transcripts: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
-	}
-}
-
-func runTranscript(t *testing.T, path string) {
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, events := newTestCluster(), strings.Split(strings.TrimSpace(string(content)), "\n\n")
-	for i, event := range events {
-		input, want, _ := strings.Cut(event, "\n----\n")
-		command := input[strings.LastIndexByte(input, '\n')+1:]
-		got := c.run(command)
-		if got != want && !*rewrite {
-			t.Fatalf("event %d, %s:\ngot:\n%s\nwant:\n%s", i+1, command, got, want)
-		}
-		for _, p := range c.shards {
-			if err := p.checkReplica(); err != nil {
-				t.Fatalf("event %d, %s: shard %d: %v", i+1, command, p.self.Shard, err)
+	transcripttest.Run(t, func() transcripttest.Machine {
+		c := newTestCluster()
+		return func(command string) string {
+			output := c.run(command)
+			for _, p := range c.shards {
+				if err := p.checkReplica(); err != nil {
+					panic(fmt.Sprintf("shard %d: %v", p.self.Shard, err))
+				}
 			}
+			return output
 		}
-		events[i] = input + "\n----\n" + got
-	}
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(strings.Join(events, "\n\n")+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 // args holds a command's arguments. Its methods panic if a transcript is malformed.
