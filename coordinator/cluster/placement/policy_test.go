@@ -2,13 +2,14 @@ package placement
 
 import (
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupedb/troupe/bench/transcripttest"
 )
 
 // policyRun applies the decisions of a Policy at once.
@@ -57,29 +58,26 @@ func (r *policyRun) pass(total, tick time.Duration) (changes []string) {
 	return changes
 }
 
-func TestPolicyTranscript(t *testing.T) {
-	text, err := os.ReadFile("testdata/policy.txt")
+// run executes a command of the transcript.
+func (r *policyRun) run(command string) string {
+	if command == "start" {
+		*r = *newPolicyRun()
+		return ""
+	}
+	words := strings.Fields(command)
+	for _, word := range words[1:] {
+		name, value, _ := strings.Cut(word, "=")
+		r.set(name, value)
+	}
+	total, err := time.ParseDuration(words[0])
 	if err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
-	r := newPolicyRun()
-	for i, line := range strings.Split(string(text), "\n") {
-		if line == "" || line[0] == '#' {
-			r = newPolicyRun()
-			continue
-		}
-		input, want, _ := strings.Cut(line, "=>")
-		words := strings.Fields(input)
-		for _, word := range words[1:] {
-			name, value, _ := strings.Cut(word, "=")
-			r.set(name, value)
-		}
-		total, err := time.ParseDuration(words[0])
-		got := strings.Join(r.pass(total, 100*time.Millisecond), ", ")
-		if err != nil || got != strings.TrimSpace(want) {
-			t.Errorf("line %d: %s: got %q, error %v", i+1, line, got, err)
-		}
-	}
+	return strings.Join(r.pass(total, 100*time.Millisecond), ", ")
+}
+
+func TestPolicyTranscript(t *testing.T) {
+	transcripttest.Run(t, func() transcripttest.Machine { return newPolicyRun().run })
 }
 
 // A steady load has other measurements when it is dense: it waits less and runs no slower, but may overload the hub.
