@@ -111,7 +111,8 @@ func (a *Attempt) commitMessage(i int) Action {
 // sentToNode handles the immediate response to the latest request, which is nil if there is none.
 func (a *Attempt) sentToNode(n *node, resp *engine.SagaResponse) {
 	if a.request.Kind == engine.RequestRun {
-		switch a.indexReplies(); {
+		a.indexReplies()
+		switch {
 		case resp == nil:
 			n.stepsSent = true
 		case isUndelivered(resp.Kind) && n.round == 1:

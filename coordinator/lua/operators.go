@@ -63,7 +63,8 @@ func (s *State) CheckWritable(t *Table) {
 
 // writableSlot is like slot, but raises an error if t is read-only or the key is invalid.
 func (s *State) writableSlot(t *Table, key Value) *Value {
-	switch s.CheckWritable(t); {
+	s.CheckWritable(t)
+	switch {
 	case key.IsNil():
 		s.Fail(0, "table index is nil")
 	case key.IsNumber() && key.Number() != key.Number():

@@ -325,7 +325,8 @@ func (rt *Router) runHeldInline(h *shard.Handle, req engine.Request, ticket uint
 	rt.loop.assertNotFenced()
 	ok := h.Execute(&req)
 	h.Unlock()
-	switch rt.conn.AwaitCommit(); {
+	rt.conn.AwaitCommit()
+	switch {
 	case !ok:
 		rt.fail(ticket, reply.ErrInternal)
 	case req.Refused || req.Waits:

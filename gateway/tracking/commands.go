@@ -220,7 +220,8 @@ func (t *Tracker) applyTracking(s *session.Session, r *session.LocalCall, mode *
 	}
 	slices.Sort(mode.Prefixes)
 	mode.Prefixes = slices.Compact(mode.Prefixes)
-	switch t.setMode(s, mode); {
+	t.setMode(s, mode)
+	switch {
 	case !mode.Broadcast:
 		r.Out.OK()
 		return

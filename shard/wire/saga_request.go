@@ -81,8 +81,9 @@ const (
 	stepExpectShift = 5
 )
 
-// Flags that are added to a waiter's kind. With waiterHasProbe, the number of the Probe command follows.
+// A waiter's kind shares a byte with two flags. With waiterHasProbe, the number of the Probe command follows.
 const (
+	waiterKindMask       = 7
 	waiterFailsIfDeleted = 8
 	waiterHasProbe       = 16
 )
@@ -305,7 +306,7 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 // waitStep reads the waiter of a step and its position.
 func (r *reader) waitStep(s *engine.SagaStep, table *command.Table) {
 	kind := r.upTo(waiterHasProbe | waiterFailsIfDeleted | uint64(keyspace.Stream))
-	s.Wait = &engine.Waiter{Remote: true, Kind: keyspace.Kind(kind % waiterFailsIfDeleted),
+	s.Wait = &engine.Waiter{Remote: true, Kind: keyspace.Kind(kind & waiterKindMask),
 		FailsIfDeleted: kind&waiterFailsIfDeleted != 0}
 	if kind&waiterHasProbe != 0 {
 		s.Wait.Probe = r.command(table)

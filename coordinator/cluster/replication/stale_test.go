@@ -44,7 +44,8 @@ func TestStaleCopyIsPromoted(t *testing.T) {
 		topo := f.reassign(topology.Assignment{
 			Primary: 3, Epoch: 5, SinceEpoch: 5, InSync: topology.MemberSet{3}, Stale: topology.MemberSet{2},
 		}, members...)
-		switch mgr.Promote(topo, nil); fate {
+		mgr.Promote(topo, nil)
+		switch fate {
 		case "dropped":
 			r.drop()
 			fallthrough

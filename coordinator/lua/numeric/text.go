@@ -90,9 +90,12 @@ func ParsePrefix(s string) (f float64, length int) {
 }
 
 func parseUnsigned(s string) (f float64, length int) {
+	f, length = integerPrefix(s)
 	// ParseFloat can fail only because the number is out of range, and its result is then the same as strtod's.
-	switch f, length = integerPrefix(s); {
+	switch {
 	case length > 0 && (length == len(s) || s[length] <= ' ' || strings.IndexByte(",]}", s[length]) >= 0):
+		// The integer is the whole number, because the next byte cannot continue it. This case is only a shortcut, and
+		// lists the bytes that follow a number in the JSON that cjson decodes.
 	case hasPrefixFold(s, "0x") && mantissaLength(s[2:], isHexDigit) > 0:
 		length = 2 + mantissaLength(s[2:], isHexDigit)
 		if n := exponentLength(s[length:], 'p'); n > 0 {

@@ -243,7 +243,8 @@ func (m *matcher) expand(out *lua.Buffer, text string, from, to int) {
 	for {
 		literal, rest, found := strings.Cut(text, "%")
 		m.s.Work(1)
-		switch out.Add(literal); {
+		out.Add(literal)
+		switch {
 		case !found:
 			return
 		case rest == "":

@@ -403,7 +403,8 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 
 // readEntry applies an entry that ends at the given offset.
 func (l *loader) readEntry(r *replay.Replay, e *Entry, offset uint64) error {
-	switch l.installCopies(); {
+	l.installCopies()
+	switch {
 	case e.Kind == kindGap:
 		return nil
 	case e.Kind == kindRollback:

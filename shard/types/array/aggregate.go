@@ -154,7 +154,8 @@ func (g *aggregate) addInteger(n int64) (ok bool) {
 }
 
 func (g *aggregate) addLong(v num.LongDouble) {
-	switch g.widen(); {
+	g.widen()
+	switch {
 	case !g.found, g.op == opMin && v.Less(g.long), g.op == opMax && g.long.Less(v):
 		g.long, g.found = v, true
 	case g.op == opSum:
