@@ -1,2 +1,2 @@
-// Package syncutil provides a mutex that may be held while waiting for a timer or the network.
+// Package syncutil provides the means of synchronization that package sync lacks.
 package syncutil

@@ -3,8 +3,9 @@ package topology
 import (
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
+
+	"github.com/troupedb/troupe/actors/syncutil"
 )
 
 // MemberNumber is a small integer that identifies a member for as long as it belongs to the cluster. Numbers start at
@@ -457,9 +458,7 @@ func SingleNode(slots *Slots) *Topology {
 // Store holds a node's latest Topology. It is safe for concurrent use.
 type Store struct {
 	current atomic.Pointer[Topology]
-
-	mu      sync.Mutex
-	changed chan struct{} // if not nil, closed when the next topology is stored
+	changes syncutil.Broadcast
 }
 
 // NewStore returns a Store that holds topo.
@@ -475,7 +474,7 @@ func (s *Store) Load() *Topology { return s.current.Load() }
 // Reset stores topo regardless of its epoch. A node uses it to install its initial topology.
 func (s *Store) Reset(topo *Topology) {
 	s.current.Store(topo)
-	s.notify()
+	s.changes.Notify()
 }
 
 // Advance stores topo if it is newer than the current topology, and reports whether it did.
@@ -486,7 +485,7 @@ func (s *Store) Advance(topo *Topology) bool {
 			return false
 		}
 		if s.current.CompareAndSwap(old, topo) {
-			s.notify()
+			s.changes.Notify()
 			return true
 		}
 	}
@@ -494,29 +493,5 @@ func (s *Store) Advance(topo *Topology) bool {
 
 // Await blocks until the latest topology satisfies done. The error is the cause of ctx if that is done first.
 func (s *Store) Await(ctx context.Context, done func(*Topology) bool) error {
-	for {
-		s.mu.Lock()
-		if s.changed == nil {
-			s.changed = make(chan struct{})
-		}
-		changed := s.changed
-		s.mu.Unlock()
-		if done(s.Load()) {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
-func (s *Store) notify() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.changed != nil {
-		close(s.changed)
-		s.changed = nil
-	}
+	return s.changes.Await(ctx, func() bool { return done(s.Load()) })
 }

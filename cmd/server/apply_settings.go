@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
@@ -50,10 +51,18 @@ func (n *Node) applySettings(s *config.Snapshot, level *slog.LevelVar) {
 			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})
 	}
-	n.upstream.Changed()
-	n.Standby.Changed()
 	srv.EvictClients()
 	n.memoryReporter.Broadcast(false)
+}
+
+// applyUpstream puts a change of the cluster's import or standby into effect.
+func (n *Node) applyUpstream(before, after upstreamstate.Record) {
+	n.Settings.SetUpstream(after.Upstream)
+	if after.Upstream != nil && (before.Upstream == nil || after.Upstream.IsLoading()) {
+		n.Server.UnblockForImport()
+	}
+	n.upstream.Changed(after)
+	n.Standby.Changed()
 }
 
 // loadUsers parses the stored users and reports whether they differ from the current ones.

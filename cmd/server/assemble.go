@@ -29,6 +29,7 @@ import (
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/gateway/node/suggest"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/gateway/node/users"
 	"github.com/troupedb/troupe/gateway/node/version"
 	"github.com/troupedb/troupe/gateway/node/watchdog"
@@ -156,8 +157,12 @@ func (n *Node) assembleServices(cfg *Config) {
 	n.Archiver = n.newArchiver(cfg)
 	env.OnFlushAll, env.BeginFlush = n.onFlushAll, n.audit.FlushRecorder(n.Archiver)
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
+	n.UpstreamState = upstreamstate.NewStore(upstreamstate.Options{
+		Membership: &n.membership, Peers: n.peers, DownPeersFencedIn: n.Server.DownPeersFencedIn,
+		Changed: n.applyUpstream,
+	})
 	n.upstream = upstream.New(upstream.Options{
-		Network: cfg.Network, Backups: n.Archiver,
+		Network: cfg.Network, Backups: n.Archiver, State: n.UpstreamState,
 		Server: n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
 	})
 	n.Standby = n.newStandby(cfg, log)

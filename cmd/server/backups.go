@@ -5,7 +5,6 @@ import (
 	"log/slog"
 
 	"github.com/troupedb/troupe/gateway/backup/archiver"
-	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -23,10 +22,7 @@ func (n *Node) newArchiver(cfg *Config) *archiver.Service {
 func (n *Node) following() bool { return n.Server.Admission.Limits().Replication.Upstream != nil }
 
 // loadingImport reports whether an import or a standby has loaded only some of its keys.
-func (n *Node) loadingImport() bool {
-	upstream := n.Server.Admission.Limits().Replication.Upstream
-	return upstream != nil && upstream.State == admission.UpstreamLoading
-}
+func (n *Node) loadingImport() bool { return n.Server.Admission.Limits().Upstream.IsLoading() }
 
 // archivedState returns what a restore point holds besides the keys.
 func (n *Node) archivedState() *archive.State {

@@ -31,6 +31,7 @@ import (
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/gateway/node/suggest"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/gateway/node/users"
 	"github.com/troupedb/troupe/gateway/node/watchdog"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -44,14 +45,15 @@ import (
 
 // Node is a running node. It owns the components and connects them to each other.
 type Node struct {
-	Coordinator *coordinator.Service // the shards, and the environment of the transactions that span them
-	Server      *session.Server      // what client sessions share
-	Settings    *config.Store
-	Watchdog    *watchdog.Watchdog
-	Standby     *standby.Service
-	Memory      *memory.Meter
-	Info        *info.Reporter
-	Archiver    *archiver.Service
+	Coordinator   *coordinator.Service // the shards, and the environment of the transactions that span them
+	Server        *session.Server      // what client sessions share
+	Settings      *config.Store
+	Watchdog      *watchdog.Watchdog
+	Standby       *standby.Service
+	UpstreamState *upstreamstate.Store
+	Memory        *memory.Meter
+	Info          *info.Reporter
+	Archiver      *archiver.Service
 
 	log       *slog.Logger
 	logLines  *stats.LogBuffer // recent log lines, for the console and for diagnostics

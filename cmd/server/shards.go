@@ -173,6 +173,7 @@ func (s subscriber) Apply(prev, next cluster.Snapshot) {
 	if first || next.SettingsEpoch != prev.SettingsEpoch {
 		s.n.adoptClusterSettings(next.Settings)
 	}
+	s.n.UpstreamState.Apply(next.Upstream)
 	// This precedes the topology, because SCRIPT FLUSH replies once the topology has reached the epoch of the flush.
 	if !first && next.FlushEpoch != prev.FlushEpoch {
 		s.n.Coordinator.Env.Scripts.Flush()
@@ -242,6 +243,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	n.Server.Admission.ApplyTopology(topo)
 	n.Server.TopologyChanged(before, topo)
 	n.sagas.TickSagas()
+	n.Standby.Changed()
 	for _, event := range health.SentinelEvents(before, topo) {
 		n.hub.Announce(event.Channel, event.Text)
 	}

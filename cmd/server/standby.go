@@ -14,9 +14,9 @@ func (n *Node) newStandby(cfg *Config, log *slog.Logger) *standby.Service {
 	srv := n.Server
 	return standby.New(standby.Options{
 		Clock: srv.Clock, Logger: log, Topology: srv.Topology, Scripts: srv.Scripts, Log: srv.Log, Peers: n.peers,
-		Admission: srv.Admission, Lease: srv.Lease, Membership: &n.membership, Settings: n.Settings,
+		Admission: srv.Admission, Lease: srv.Lease, Membership: &n.membership, State: n.UpstreamState,
 		MemoryBytes: info.MachineBytes(), OpenStore: cfg.OpenStore, TempFile: n.snapshots.TempFile,
-		CallProgram: srv.CallProgram, SwapSettings: n.upstream.SwapSettings, Owns: n.Archiver.Owns,
+		CallProgram: srv.CallProgram, Owns: n.Archiver.Owns,
 		ChangeKeyPattern: func(ctx context.Context, pattern string, add bool) error {
 			return cluster.ChangeKeyPattern(ctx, srv, pattern, add)
 		},

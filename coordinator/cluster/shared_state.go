@@ -35,6 +35,15 @@ func (s SharedState) SwapSettings(ctx context.Context, oldPairs, newPairs []stri
 	return err == nil, err
 }
 
+// AdvanceUpstream installs the next version of the state of an import or a standby. It returns false if another version
+// came first.
+func (s SharedState) AdvanceUpstream(ctx context.Context, next *catalog.Upstream) (advanced bool, err error) {
+	if _, err = s.Commit(ctx, catalog.NewUpstream(next)); errors.Is(err, catalog.StaleEpoch) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // LoadScript stores a script in the catalog.
 func (s SharedState) LoadScript(ctx context.Context, body []byte) error {
 	_, err := s.Commit(ctx, catalog.NewScriptLoad(body))

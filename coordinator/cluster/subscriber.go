@@ -17,6 +17,8 @@ type Snapshot struct {
 	// Settings holds the cluster's settings as name-value pairs. They last changed at SettingsEpoch.
 	Settings      []string
 	SettingsEpoch uint64
+	// Upstream is the state of the import or the standby. It is nil if there has never been one.
+	Upstream *catalog.Upstream
 	// FlushEpoch is the epoch at which all cached scripts were last dropped.
 	FlushEpoch uint64
 	// Suspected has an entry for each other member, which is true if this node suspects that the member is down.
@@ -29,6 +31,7 @@ func (next *Snapshot) ReadSharedState(s *catalog.State) {
 		next.Settings, next.SettingsEpoch = settingPairs(s), s.SettingsEpoch()
 	}
 	next.Functions, next.FlushEpoch = s.Functions(), s.FlushEpoch()
+	next.Upstream = s.Upstream()
 }
 
 // Subscriber is the part of a node that serves clients, as the cluster sees it. Calls to one method do not overlap,

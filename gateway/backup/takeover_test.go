@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
-	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
@@ -47,10 +47,9 @@ func TestTakeover(t *testing.T) {
 
 		second := startSimulated(t, store)
 		second.Expect("SET new 1", "+OK")
-		// A restore that has ended leaves this setting behind, which must not count as an import in progress.
-		if err := second.node.Settings.Adopt([]string{config.UpstreamState, "id sync"}); err != nil ||
-			second.node.Server.Admission.Limits().Replication.IncompleteImport == "" {
-			t.Fatalf("cannot imitate a restore: %v", err)
+		// An abandoned restore leaves this record behind, which must not count as an import in progress.
+		if _, err := second.node.UpstreamState.Swap(t.Context(), upstreamstate.Record{AbandonedID: "id"}); err != nil {
+			t.Fatal(err)
 		}
 		time.Sleep(3 * time.Minute)
 		if st := second.node.Archiver.Status(); st.Condition != rounds.Fenced || st.BacklogBytes > 0 {

@@ -96,6 +96,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applySettings(c.Settings.GetSettings())
 	case *troupev1.CatalogEntry_SettingsSwap:
 		return s.applySettingsSwap(c.SettingsSwap)
+	case *troupev1.CatalogEntry_Upstream:
+		return s.applyUpstream(c.Upstream)
 	case *troupev1.CatalogEntry_ScriptLoad:
 		return s.applyScriptLoad(c.ScriptLoad)
 	case *troupev1.CatalogEntry_ScriptFlush:

@@ -30,6 +30,8 @@ func (s *State) check() error {
 		return errors.New("recovery point predates a split")
 	case s.mode >= placement.NumModes:
 		return errors.New("invalid placement mode")
+	case checkUpstream(s.upstream) != Accepted:
+		return errors.New("invalid import or standby")
 	case len(s.settings) > MaxSettings || len(s.scripts) > MaxScripts:
 		return fmt.Errorf("invalid size: %d settings, %d scripts", len(s.settings), len(s.scripts))
 	case max(s.settingsEpoch, s.scriptsEpoch, s.flushEpoch) > s.epoch:

@@ -22,7 +22,11 @@ const (
 	// of all settings.
 	MaxSettingName  = 128
 	MaxSettingValue = 64 << 10
-	MaxSettingBytes = 128 << 10
+	MaxSettingBytes = 120 << 10
+	// MaxUpstreamText limits the total length of the URL, the host and the requester of an import or a standby. It
+	// allows for an access token as the password. maxUpstreamBytes adds room for the other fields of an Upstream.
+	MaxUpstreamText  = 8 << 10
+	maxUpstreamBytes = MaxUpstreamText + 128
 	// MaxUsersBytes limits UsersSetting, which does not count toward MaxSettingBytes. It allows about three thousand
 	// users.
 	MaxUsersBytes = 384 << 10

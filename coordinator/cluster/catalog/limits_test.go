@@ -83,6 +83,7 @@ func TestLargestCatalogFits(t *testing.T) {
 		s.scripts = append(s.scripts, script{"", long(MaxScriptBytes / MaxScripts)})
 	}
 	s.functions = &Functions{Libraries: libraries("a", long(MaxLibraryBytes))}
+	s.upstream = &Upstream{Id: []byte(long(maxUpstreamBytes))}
 	s.requests.outcomes = slices.Repeat([]*troupev1.CatalogOutcome{
 		{Id: math.MaxUint64, Epoch: math.MaxUint64, Move: math.MaxUint64},
 	}, maxOutcomes)
@@ -95,7 +96,7 @@ func TestLargestCatalogFits(t *testing.T) {
 
 func TestTotalSettingsSizeIsLimited(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a")
-	half := strings.Repeat("x", MaxSettingValue-2)
+	half := strings.Repeat("x", MaxSettingBytes/2-2)
 	for _, c := range []struct {
 		want Refusal
 		e    *Entry

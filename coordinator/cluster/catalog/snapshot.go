@@ -21,7 +21,7 @@ func (s *State) Snapshot() []byte {
 		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused,
 		Functions: s.functions, PeakDataNodes: s.peakDataNodes, ReplicatedEpoch: s.replicatedEpoch,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
-		PlacementMode: uint32(s.mode), Quarantine: s.quarantine.encode(),
+		PlacementMode: uint32(s.mode), Quarantine: s.quarantine.encode(), Upstream: s.upstream,
 		Outcomes: s.requests.outcomes, ForgottenOutcomes: s.requests.forgotten,
 	}
 	s.incarnationHistory.encode(e)
@@ -123,7 +123,7 @@ func (s *State) Restore(data []byte) error {
 		digest := sha1.Sum(body)
 		next.scripts = append(next.scripts, script{hex.EncodeToString(digest[:]), string(body)})
 	}
-	next.functions = e.GetFunctions()
+	next.functions, next.upstream = e.GetFunctions(), e.GetUpstream()
 	next.requests = requestLog{outcomes: e.GetOutcomes(), forgotten: e.GetForgottenOutcomes()}
 	if err := next.check(); err != nil {
 		return fmt.Errorf("restore catalog: %w", err)

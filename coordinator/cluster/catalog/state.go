@@ -55,6 +55,7 @@ type State struct {
 	mode       placement.Mode
 	quarantine quarantine
 	requests   requestLog
+	upstream   *Upstream
 	// peakDataNodes is the largest number of data nodes that a join has resulted in.
 	peakDataNodes uint32
 	// clusterVersion is the cluster version in force. See ClusterVersion.

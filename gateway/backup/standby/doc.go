@@ -1,7 +1,7 @@
 // Package standby makes a cluster follow a backup archive and serve reads, until an operator promotes it. The section
 // "The standby" in docs/internals/backup.md describes the design.
 //
-// A standby is configured through the settings of an import, so clients cannot write, keys neither expire nor are
+// The catalog records a standby as it does an import, so clients cannot write, keys neither expire nor are
 // evicted, and reads get LOADING while the data is incomplete. The catalog's leader runs a job, which loads one restore
 // point (load.go) and then applies each later one as a transaction (follow.go).
 //

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/node/admission"
-	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
@@ -58,11 +58,10 @@ type job struct {
 	id string // see position
 
 	// open sets the following fields.
-	upstream string // the value of config.Upstream
-	state    string // the value of config.UpstreamState, which is never newer than shards except through publish
-	store    objectstore.Store
-	archive  *archive.Archive
-	shards   *view
+	record  upstreamstate.Record // never newer than shards, except through publish
+	store   objectstore.Store
+	archive *archive.Archive
+	shards  *view
 
 	cursor       *archive.Cursor // at the point that the shards have, or nil if the job has not read that yet
 	downloaded   *download       // kept until it has been loaded, because the store may fail in the meantime
@@ -138,11 +137,10 @@ func (j *job) attempt(ctx context.Context) error {
 	return err
 }
 
-// open reads the settings and then the shards' positions.
+// open reads the catalog's record and then the shards' positions.
 func (j *job) open(ctx context.Context) error {
-	j.upstream, j.state = j.node.Settings.Value(config.Upstream), j.node.Settings.Value(config.UpstreamState)
-	var source admission.Upstream
-	if json.Unmarshal([]byte(j.upstream), &source) != nil || source.ID != j.id {
+	j.record = j.node.State.Load()
+	if !j.record.Has(j.id) {
 		return errNotStandby
 	}
 	var err error
@@ -153,7 +151,7 @@ func (j *job) open(ctx context.Context) error {
 		j.cursor = nil
 	}
 	if j.archive == nil {
-		if j.store, err = j.node.OpenStore(source.Archive); err != nil {
+		if j.store, err = j.node.OpenStore(j.record.Upstream.Archive); err != nil {
 			return err
 		}
 		j.archive = archive.New(j.store)
@@ -214,34 +212,30 @@ func (j *job) checkCapacity() error {
 
 // hasState reports whether the state that the job last saw is the given one.
 func (j *job) hasState(state admission.UpstreamState) bool {
-	id, seen := config.ParseUpstreamState(j.state)
-	return id == j.id && seen == state
+	return j.record.Has(j.id) && j.record.Upstream.State == state
 }
 
 // publish gives all nodes the standby's state. It fails if another job has published one since this job read the
 // shards' positions, because the state could otherwise let clients read an incomplete point.
 func (j *job) publish(ctx context.Context, state admission.UpstreamState) error {
-	value := config.FormatUpstreamState(j.id, state, nonce())
-	swapped, err := j.node.SwapSettings(ctx, []string{config.Upstream, j.upstream, config.UpstreamState, j.state},
-		[]string{config.UpstreamState, value})
-	if err != nil {
-		return err
-	}
-	if !swapped {
+	record, err := j.node.State.Swap(ctx, j.record.WithState(state))
+	switch {
+	case errors.Is(err, upstreamstate.ErrConflict):
 		return errConflict
+	case err == nil:
+		j.record = record
 	}
-	j.state = value
-	return nil
+	return err
 }
 
 // end makes the cluster writable, unless it has been made another standby.
 func (j *job) end(ctx context.Context) error {
-	swapped, err := j.node.SwapSettings(ctx, []string{config.Upstream, j.upstream},
-		[]string{config.Upstream, "", config.UpstreamState, ""})
-	if err == nil && !swapped {
-		return errConflict
-	}
-	return err
+	return j.node.State.Update(ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
+		if r.Upstream != nil && !r.Has(j.id) {
+			return r, errConflict
+		}
+		return r.With(nil), nil
+	})
 }
 
 // updateReport changes what this node reports about the standby.

@@ -2,15 +2,14 @@ package standby
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"time"
 
 	"github.com/troupedb/troupe/gateway/node/admission"
-	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -39,17 +38,19 @@ func (s *Service) request(ctx context.Context, run func(context.Context) error) 
 // describes the client.
 func (s *Service) Follow(ctx context.Context, url, requestedBy string) error {
 	return s.request(ctx, func(ctx context.Context) error {
-		before := []string{
-			config.Upstream, s.node.Settings.Value(config.Upstream),
-			config.UpstreamState, s.node.Settings.Value(config.UpstreamState),
+		record := s.node.State.Load()
+		source := &admission.Upstream{
+			ID: nonce(), Host: admission.StandbyHost, Archive: url, RequestedBy: requestedBy,
+			State: admission.UpstreamLoading,
 		}
-		state := admission.UpstreamLoading
-		if before[1] != "" {
-			previous := s.source()
-			if previous == nil {
-				return errImporting
-			}
-			_, state = config.ParseUpstreamState(before[3])
+		if record.Import() != nil {
+			return errImporting
+		}
+		if record.Upstream != nil {
+			source.State = record.Upstream.State
+		}
+		if err := upstreamstate.CheckSize(source); err != nil {
+			return err
 		}
 		if err := s.checkEmpty(ctx); err != nil {
 			return err
@@ -57,18 +58,11 @@ func (s *Service) Follow(ctx context.Context, url, requestedBy string) error {
 		if err := s.checkArchive(ctx, url); err != nil {
 			return err
 		}
-		source := admission.Upstream{ID: nonce(), Host: "archive", Archive: url, RequestedBy: requestedBy}
-		text, _ := json.Marshal(source) // The encoding of these types cannot fail.
-		swapped, err := s.node.SwapSettings(ctx, before, []string{
-			config.Upstream, string(text), config.UpstreamState, config.FormatUpstreamState(source.ID, state, nonce()),
-		})
-		switch {
-		case err != nil:
+		if _, err := s.node.State.Swap(ctx, record.With(source)); err != nil {
 			return err
-		case !swapped:
-			return errConflict
-		case errors.Is(s.checkEmpty(ctx), errHasKeys): // A client has written in the meantime, so no job will load.
-			return errors.Join(errHasKeys, (&job{Service: s, upstream: string(text)}).end(ctx))
+		}
+		if errors.Is(s.checkEmpty(ctx), errHasKeys) { // A client has written in the meantime, so no job will load.
+			return errors.Join(errHasKeys, (&job{Service: s, id: source.ID}).end(ctx))
 		}
 		s.node.Logger.Warn("cluster is now a standby; client writes are refused", "url", url,
 			"requested_by", requestedBy)

@@ -14,9 +14,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/node/admission"
-	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/archive"
@@ -36,7 +36,7 @@ type Options struct {
 	Admission  *admission.Controller
 	Lease      *admission.Lease
 	Membership *control.Membership
-	Settings   *config.Store
+	State      *upstreamstate.Store
 	// MemoryBytes is the memory of the machine, which limits a download if maxmemory is not set. It may be 0.
 	MemoryBytes int64
 
@@ -44,8 +44,6 @@ type Options struct {
 	TempFile  func() (vfs.Handle, error)
 	// CallProgram runs one of Programs as a saga, and returns its reply. An error reply is a reply.Error.
 	CallProgram func(ctx context.Context, name string, args ...[]byte) (reply.Value, error)
-	// SwapSettings is upstream.Importer.SwapSettings.
-	SwapSettings func(ctx context.Context, before, after []string) (swapped bool, err error)
 	// Owns reports whether this cluster has written a manifest.
 	Owns func(*archive.Manifest) bool
 	// ChangeKeyPattern adds or removes one of the cluster's key patterns.
@@ -77,8 +75,8 @@ type report struct {
 const topic peer.Topic = 'W'
 
 const (
-	// superviseInterval is how often the node of a standby checks whether it must start or stop its job.
-	superviseInterval = 50 * time.Millisecond
+	// minReportInterval is the shortest time between two reports of the leader.
+	minReportInterval = 50 * time.Millisecond
 	// reportInterval is how often the leader repeats its report, in case a node has missed it.
 	reportInterval = time.Second
 	// behindAfter is the delay of the next point at which an operator should know.
@@ -94,7 +92,7 @@ func New(o Options) *Service {
 	return s
 }
 
-// Start makes the Service act on the cluster's settings. Call it once the node is serving.
+// Start makes the Service act on the catalog's record. Call it once the node is serving.
 func (s *Service) Start() { s.running.Go(s.supervise) }
 
 // Stop stops this node's job. The cluster remains a standby.
@@ -103,7 +101,7 @@ func (s *Service) Stop() {
 	s.running.Wait()
 }
 
-// Changed notifies the Service that settings have changed. It does not block.
+// Changed notifies the Service that the catalog's record or the topology has changed. It does not block.
 func (s *Service) Changed() {
 	select {
 	case s.changed <- struct{}{}:
@@ -113,8 +111,8 @@ func (s *Service) Changed() {
 
 // source returns the standby's configuration, or nil if the cluster is not a standby.
 func (s *Service) source() *admission.Upstream {
-	if l := s.node.Admission.Limits(); l != nil && l.Upstream.IsStandby() {
-		return l.Upstream
+	if u := s.node.State.Load().Upstream; u.IsStandby() {
+		return u
 	}
 	return nil
 }
@@ -141,12 +139,7 @@ func (s *Service) supervise() {
 			s.lead(t)
 			continue
 		}
-		var tick <-chan time.Time
-		if s.source() != nil {
-			tick = time.After(superviseInterval)
-		}
 		select {
-		case <-tick:
 		case <-s.changed:
 		case <-s.ctx.Done():
 		}
@@ -162,7 +155,16 @@ func (s *Service) lead(t term) {
 	running.Go(func() { (&job{Service: s, id: t.standby}).run(ctx) })
 	var sent *report
 	var sentAt time.Time
-	for sleep(ctx, superviseInterval) == nil && s.currentTerm() == t {
+	ticker := time.NewTicker(minReportInterval)
+	defer ticker.Stop()
+	for s.currentTerm() == t {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.changed:
+			continue
+		case <-ticker.C:
+		}
 		if r := s.report.Load(); r != sent || time.Since(sentAt) >= reportInterval {
 			sent, sentAt = r, time.Now()
 			text, _ := json.Marshal(r) // The encoding of a report cannot fail.

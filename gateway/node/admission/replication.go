@@ -18,33 +18,36 @@ type Replication struct {
 	MasterUser, MasterAuth string        // used if the upstream URL has no credentials
 	ReadOnly               bool          // replica-read-only, which a standby ignores
 	ServeStale             bool          // replica-serve-stale-data
-
-	// IncompleteImport is the ID of the import that has begun to load data and has not finished, or "" if there is
-	// none. If that import is stopped, the ID remains until another import reports its state.
-	IncompleteImport string
 }
 
-// Upstream describes the source of an import, or the archive that a standby follows. It is stored in the catalog as
-// JSON.
+// Upstream describes the source of an import, or the archive that a standby follows. It is immutable.
 type Upstream struct {
-	ID    string                `json:"id"`   // unique for each import
-	Node  topology.MemberNumber `json:"node"` // the node that runs the import
-	URL   string                `json:"url"`  // includes the password; empty when a client uploads files
-	Host  string                `json:"host"`
-	Port  int                   `json:"port"`
-	State UpstreamState         `json:"-"` // as last reported by Node
+	ID    string                // unique for each import
+	Node  topology.MemberNumber // the node that runs the import
+	URL   string                // includes the password; empty when a client uploads files
+	Host  string
+	Port  int
+	State UpstreamState // as last reported by Node
 	// RequestedBy describes the client that started the import.
-	RequestedBy string `json:"requested_by"`
+	RequestedBy string
 	// MayScan lets the import use SCAN and DUMP if the source refuses PSYNC. REPLICAOF does not set it, because such an
 	// import is complete only after the comparison of `troupe import switch`.
-	MayScan bool `json:"may_scan,omitempty"`
+	MayScan bool
+	// Synced is set once the import has been in the state UpstreamUp.
+	Synced bool
 	// Archive is the URL of a standby's archive, and empty for an import. A standby has no Node, URL or Port, because
 	// the catalog's leader follows the archive; see package standby.
-	Archive string `json:"archive,omitempty"`
+	Archive string
 }
+
+// StandbyHost is the Host of a standby, which ROLE and INFO report.
+const StandbyHost = "archive"
 
 // IsStandby reports whether u makes the cluster a standby. u may be nil.
 func (u *Upstream) IsStandby() bool { return u != nil && u.Archive != "" }
+
+// IsLoading reports whether the cluster's data is incomplete. u may be nil.
+func (u *Upstream) IsLoading() bool { return u != nil && u.State == UpstreamLoading }
 
 // Address returns the upstream server's host and port, or "files" for an import from files.
 func (u *Upstream) Address() string {

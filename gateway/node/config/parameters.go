@@ -392,8 +392,6 @@ var parameters = slices.Concat([]parameter{
 		doc: "Whether cluster-require-full-coverage still allows reads of the available shards."},
 	{name: "cluster-allow-pubsubshard-when-down", kind: boolean{}, defaultValue: "yes",
 		doc: "Whether cluster-require-full-coverage still allows the commands for shard channels."},
-	{name: Upstream, kind: plainText{}, internal: true},
-	{name: UpstreamState, kind: plainText{}, internal: true},
 	{name: "masterauth", kind: plainText{},
 		doc: "The password for the source of an import, unless its URL has one."},
 	{name: "masteruser", kind: plainText{},

@@ -118,7 +118,7 @@ func (s *Store) maxReply() int {
 
 func (s *Store) engine() *engine.Config {
 	policy := keyspace.ParsePolicy(s.text("maxmemory-policy"))
-	lfu, lrm, importing := policy.LFU(), policy.LRM(), s.upstream() != nil
+	lfu, lrm, importing := policy.LFU(), policy.LRM(), s.upstream != nil
 	if importing { // the upstream server decides what to evict
 		policy = keyspace.ParsePolicy("noeviction")
 	}
@@ -148,7 +148,7 @@ func (s *Store) engine() *engine.Config {
 			Expire: s.number("lazyfree-lazy-expire") != 0, Eviction: s.number("lazyfree-lazy-eviction") != 0,
 			ServerDel: s.number("lazyfree-lazy-server-del") != 0,
 		},
-		Standby:                s.upstream().IsStandby(),
+		Standby:                s.upstream.IsStandby(),
 		NestedScansKeepExpired: s.number("lazyexpire-nested-arbitrary-keys") == 0,
 		AccessPolicy: keyspace.AccessPolicy{
 			LFU: lfu, LRM: lrm, NoExpiry: importing,

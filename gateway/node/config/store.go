@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -28,7 +29,8 @@ type Store struct {
 	clientCapacity func(n int64) int64
 	subscribers    []func(*Snapshot)
 	file           fileState
-	certs          *certs.Source // set by LoadTLS
+	certs          *certs.Source       // set by LoadTLS
+	upstream       *admission.Upstream // set by SetUpstream
 }
 
 // New returns a Store with the default settings, overridden by initial, which may name any parameter. It returns a
@@ -159,7 +161,7 @@ func (s *Store) Get(patterns [][]byte) []Pair {
 func (s *Store) displayValue(p *parameter) string {
 	switch p.name {
 	case "replicaof":
-		if upstream := s.upstream(); upstream != nil {
+		if upstream := s.upstream; upstream != nil {
 			return upstream.Host + " " + strconv.Itoa(upstream.Port)
 		}
 	case "notify-keyspace-events":

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/recovery"
 	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/coordinator/script"
@@ -47,6 +48,9 @@ type Cluster interface {
 	// AdvanceKeyPatterns installs the next version of the key patterns. It returns false if another version came first,
 	// or if next commits a change and the topology's LayoutVersion is no longer layout.
 	AdvanceKeyPatterns(ctx context.Context, next *topology.KeyPatterns, layout uint64) (advanced bool, err error)
+	// AdvanceUpstream installs the next version of the state of an import or a standby. It returns false if another
+	// version came first. Each node applies it shortly afterwards through upstreamstate.Store.Apply.
+	AdvanceUpstream(ctx context.Context, next *catalog.Upstream) (advanced bool, err error)
 	// FlushDisks waits until all earlier changes are durable on every running node that has a disk.
 	FlushDisks(ctx context.Context) error
 

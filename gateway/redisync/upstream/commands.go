@@ -94,7 +94,7 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 	requestedBy := describeRequester(s)
 	port, ok := num.ParseInt(r.Args[2])
 	u := &url.URL{Scheme: "redis", Host: net.JoinHostPort(reply.Text(r.Args[1]), string(r.Args[2]))}
-	switch m := im.master(); {
+	switch m := im.current(); {
 	case s.Port.ClusterMode:
 		r.Out.Error(errClusterPort)
 	case s.IsSentinel():
@@ -103,7 +103,10 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 			requestedBy)
 		r.Out.Error(session.ErrSentinel)
 	case engine.IsKeyword(r.Args[1], "NO") && engine.IsKeyword(r.Args[2], "ONE"):
-		runAsync(s, r, func() error { return im.setMaster(nil) }, (*reply.Writer).OK)
+		runAsync(s, r, func() error {
+			_, err := im.stopImport()
+			return err
+		}, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
 		r.Out.Error(errPort)
 	case isMemberAddress(s.Server.Topology.Load(), u.Hostname(), int(port)):

@@ -2,8 +2,8 @@
 // Redis Cluster, until the operator switches writes over to the cluster. It also loads RDB files into a running
 // cluster. It implements REPLICAOF and `troupe import`.
 //
-// The import's source is stored as a cluster setting in the catalog. While it is set, all nodes refuse client writes.
-// Keys neither expire nor are evicted, because the upstream master decides when they are deleted.
+// The catalog records the import's source and state (see package upstreamstate). During an import, all nodes refuse
+// client writes. Keys neither expire nor are evicted, because the upstream master decides when they are deleted.
 //
 // One node runs the import as a job. The job receives and verifies the master's snapshot before it deletes any existing
 // data, and then sends the keys to their shards. After that, an applier passes the master's commands to a local

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 )
 
 // maxEvents is the number of uncollected events that an announcer keeps. Beyond that, the oldest event is dropped.
@@ -14,14 +15,14 @@ const maxEvents = 64
 // announcer logs when an import starts, begins loading and ends, and records the same as cluster events. It is safe for
 // concurrent use.
 //
-// It reports nothing until start is called. A restarting node first applies the settings on its disk, and those may
+// It reports nothing until start is called. A restarting node first applies the catalog on its disk, which may
 // describe an import that has since ended.
 type announcer struct {
 	log *slog.Logger
 
 	mu      sync.Mutex
 	started bool
-	current *admission.Upstream // the import in the most recent settings, or nil
+	current *admission.Upstream // the import in the most recent record, or nil
 	events  []string            // not yet collected by the console's journal
 }
 
@@ -33,20 +34,20 @@ func (a *announcer) start() {
 	a.announceProgress(nil, a.current)
 }
 
-// observe announces how the settings differ from the previous ones. Every serving node announces the loading state
+// observe announces how a record differs from the previous one. Every serving node announces the loading state
 // before any data is deleted, because the job waits for all of them to apply that state.
-func (a *announcer) observe(settings *admission.Replication) {
+func (a *announcer) observe(r upstreamstate.Record) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	before, after := a.current, importIn(settings)
+	before, after := a.current, r.Import()
 	a.current = after
 	if !a.started {
 		return
 	}
 	if before != nil && (after == nil || after.ID != before.ID) {
 		// before.State may be out of date, because a lagging node applies several changes at once and can miss the
-		// end of loading. IncompleteImport reflects the import's final state.
-		a.announceEnd(before, settings.IncompleteImport == before.ID)
+		// end of loading. AbandonedID reflects the import's final state.
+		a.announceEnd(before, r.AbandonedID == before.ID)
 		before = nil
 	}
 	a.announceProgress(before, after)
@@ -74,7 +75,7 @@ func (a *announcer) announceProgress(before, after *admission.Upstream) {
 			after.RequestedBy)
 		a.record("An import from %s started, requested by %s", after.Address(), after.RequestedBy)
 	}
-	if after.State == admission.UpstreamLoading && (before == nil || before.State != admission.UpstreamLoading) {
+	if after.IsLoading() && !before.IsLoading() {
 		a.log.Warn("replacing all data", "source", after.Address(), "requested_by", after.RequestedBy)
 		a.record("All data is being replaced with data from %s", after.Address())
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 )
 
 func TestAnnouncements(t *testing.T) {
@@ -20,16 +21,16 @@ func TestAnnouncements(t *testing.T) {
 			ID: "a", URL: "redis://source", Host: "source", Port: 6379, RequestedBy: "alice", State: state,
 		}
 	}
-	type history []admission.Replication
+	type history []upstreamstate.Record
 	var (
-		loading   = admission.Replication{Upstream: importing(admission.UpstreamLoading), IncompleteImport: "a"}
-		following = admission.Replication{Upstream: importing(admission.UpstreamUp)}
-		finished  = admission.Replication{}
-		abandoned = admission.Replication{IncompleteImport: "a"}
+		loading   = upstreamstate.Record{Upstream: importing(admission.UpstreamLoading)}
+		following = upstreamstate.Record{Upstream: importing(admission.UpstreamUp)}
+		finished  = upstreamstate.Record{}
+		abandoned = upstreamstate.Record{AbandonedID: "a"}
 	)
 	for _, tc := range []struct {
 		name              string
-		starting, serving history // the settings that the node applies before and after it starts to serve
+		starting, serving history // the records that the node applies before and after it starts to serve
 		want              []string
 	}{
 		{"complete import", nil, history{loading, following, finished}, []string{started, replacing, ended}},
@@ -42,11 +43,11 @@ func TestAnnouncements(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			a := announcer{log: slog.New(slog.DiscardHandler)}
 			for i := range tc.starting {
-				a.observe(&tc.starting[i])
+				a.observe(tc.starting[i])
 			}
 			a.start()
 			for i := range tc.serving {
-				a.observe(&tc.serving[i])
+				a.observe(tc.serving[i])
 			}
 			if got := a.takeEvents(); !slices.Equal(got, tc.want) {
 				t.Errorf("got %q, want %q", got, tc.want)

@@ -1,16 +1,12 @@
 package upstream
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"sync/atomic"
 	"time"
-
-	"github.com/troupedb/troupe/gateway/node/admission"
-	"github.com/troupedb/troupe/gateway/node/config"
 )
 
 // uploadIdleTimeout is the longest allowed pause in an upload.
@@ -25,9 +21,9 @@ var (
 	errNoUpload      = errors.New("no file import is in progress on this node")
 )
 
-// incompleteAdvice follows the error of an import from files that has left the data incomplete.
-const incompleteAdvice = "the cluster has only a part of the keys and refuses clients; repeat the import, or the " +
-	"restore with --replace, or accept the loss with `troupe import stop`"
+// errIncomplete follows the error of an import from files that has left the data incomplete.
+var errIncomplete = errors.New("the cluster has only a part of the keys and refuses clients; repeat the import, or " +
+	"the restore with --replace, or accept the loss with `troupe import stop`")
 
 // maxFileList is the maximum size in bytes of the file list at the start of an upload.
 const maxFileList = 1 << 20
@@ -118,32 +114,19 @@ func (im *Importer) uploadJob() (*job, error) {
 }
 
 // readFiles replaces the cluster's keys with the uploaded data, and then makes the cluster writable again. If it fails
-// and leaves the data incomplete, the import stays in the settings, so that clients are refused and no restore point is
+// and leaves the data incomplete, the import stays in the catalog, so that clients are refused and no restore point is
 // taken until an operator has decided what to do.
 func (j *job) readFiles() error {
 	err := errUploadLost
 	if j.uploadID.Load() == j.master.ID {
 		err = j.replaceFromUpload()
 	}
-	ctx := j.Importer.ctx // The job's own context is cancelled when the setting is cleared.
-	for {
-		// The settings are compared and swapped, because those of a node that has restarted may be out of date.
-		source, state := j.Settings.Value(config.Upstream), j.Settings.Value(config.UpstreamState)
-		if inactiveErr := j.awaitActive(ctx); inactiveErr != nil {
-			return cmp.Or(err, inactiveErr)
-		}
-		id, loadState := config.ParseUpstreamState(state)
-		if err != nil && id == j.master.ID && loadState == admission.UpstreamLoading {
-			return fmt.Errorf("%w; %s", err, incompleteAdvice)
-		}
-		swapped, swapErr := j.SwapSettings(ctx, []string{config.Upstream, source, config.UpstreamState, state},
-			[]string{config.Upstream, "", config.UpstreamState, ""})
-		if !swapped && swapErr == nil && sleep(ctx, maxRequestDelay) == nil {
-			continue
-		}
-		if err != nil {
-			err = fmt.Errorf("%w; the cluster's data is unchanged", err)
-		}
-		return errors.Join(err, swapErr)
+	switch endErr := j.end(err == nil); {
+	case err == nil:
+		return endErr
+	case endErr == nil:
+		return fmt.Errorf("%w; the cluster's data is unchanged", err)
+	default:
+		return fmt.Errorf("%w; %w", err, endErr)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/node/admission"
-	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 )
 
 // minRetryDelay and maxRetryDelay bound the backoff before reconnecting to a source.
@@ -103,9 +103,7 @@ func (j *job) followSource() error {
 	if err != nil {
 		return err
 	}
-	// The import has a state of its own at this point only if it was running before the node restarted.
-	id, state := config.ParseUpstreamState(j.Settings.Value(config.UpstreamState))
-	loadedEarlier := id == j.master.ID && state != admission.UpstreamLoading
+	loadedEarlier := j.master.Synced && !j.master.IsLoading()
 	j.publishLinkDown() // the link may still be marked as up from before this node restarted
 	d := newDialer(j.Network, j.Server, j.Settings, u)
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
@@ -141,7 +139,7 @@ func (j *job) mayScan() bool { return j.master.MayScan && j.currentStatus().Sour
 
 // publishLinkDown notifies all nodes that the link is down. If that fails, it is retried after the next attempt.
 func (j *job) publishLinkDown() {
-	if m := j.Importer.master(); m != nil && m.State == admission.UpstreamUp {
+	if m := j.current(); m != nil && m.State == admission.UpstreamUp {
 		_ = j.publish(j.ctx, admission.UpstreamDown)
 	}
 }
@@ -157,19 +155,39 @@ func (j *job) recordInterruption(err error) {
 }
 
 // publish announces the link's state to all nodes through the catalog. It fails if the cluster has stopped or replaced
-// the job.
-//
-// Each published value contains a nonce, so this node cannot see it before it has applied all earlier catalog changes.
-// A node that started with stale settings thus learns that its job has ended before it changes any data.
+// the job, even if this node has not applied that yet.
 func (j *job) publish(ctx context.Context, state admission.UpstreamState) error {
-	if err := j.awaitActive(ctx); err != nil {
-		return err
-	}
-	value := config.FormatUpstreamState(j.master.ID, state, nonce())
-	if err := j.setClusterSetting(ctx, config.UpstreamState, value); err != nil {
+	err := j.changeRecord(ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
+		return r.WithState(state), nil
+	})
+	if err != nil {
 		return err
 	}
 	return j.awaitActive(ctx)
+}
+
+// end makes the cluster writable. Unless the job has loaded all data, it fails if the catalog's state is loading.
+func (j *job) end(loaded bool) error {
+	// The job's own context is cancelled when the record changes.
+	return j.changeRecord(j.Importer.ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
+		if !loaded && r.Upstream.IsLoading() {
+			return r, errIncomplete
+		}
+		return r.With(nil), nil
+	})
+}
+
+// changeRecord changes the catalog's record of the job's import. It fails if that import has ended.
+func (j *job) changeRecord(ctx context.Context, change func(upstreamstate.Record) (upstreamstate.Record, error)) error {
+	if err := j.awaitActive(ctx); err != nil {
+		return err
+	}
+	return j.State.Update(ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
+		if !r.Has(j.master.ID) {
+			return r, errStopped
+		}
+		return change(r)
+	})
 }
 
 // awaitActive waits until the node is not fenced, and returns an error if the cluster has stopped or replaced the job.
@@ -177,7 +195,7 @@ func (j *job) awaitActive(ctx context.Context) error {
 	if err := waitUntil(ctx, func() bool { return !j.Server.Lease.Fenced() }); err != nil {
 		return err
 	}
-	if m := j.Importer.master(); m == nil || m.ID != j.master.ID {
+	if !j.State.Load().Has(j.master.ID) {
 		return errStopped
 	}
 	return context.Cause(ctx)

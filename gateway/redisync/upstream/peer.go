@@ -7,25 +7,20 @@ import (
 	"fmt"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
-// topic is the peer topic for import requests. Requests and responses are JSON.
+// topic is the peer topic for import requests. A request is the name of an operation, and a response is JSON.
 const topic peer.Topic = 'Y'
 
-// Operations in a peerRequest. All except opConfirmSetting are sent to the node that runs the job, and are also
-// subcommands of TROUPE IMPORT.
+// The operations of the node that runs the job. They are also subcommands of TROUPE IMPORT.
 const (
-	opConfirmSetting = "confirm-setting" // confirms that a setting has the given value
-	opStatus         = "status"
-	opCheck          = "check"
-	opCompare        = "compare" // the final comparison of an import without PSYNC
-	opSwitch         = "switch"
-	opStop           = "stop"
+	opStatus  = "status"
+	opCheck   = "check"
+	opCompare = "compare" // the final comparison of an import without PSYNC
+	opSwitch  = "switch"
+	opStop    = "stop"
 )
-
-type peerRequest struct{ Op, Name, Value string }
 
 type peerResponse struct {
 	Status Status
@@ -36,22 +31,21 @@ var errNoImport = errors.New("no import is in progress; see `troupe import --hel
 
 // callJobNode performs an operation on the node that runs the job.
 func (im *Importer) callJobNode(op string) (Status, error) {
-	switch m := im.master(); {
+	switch m := im.current(); {
 	case m == nil && op == opStatus:
 		return Status{Phase: None}, nil
 	case m == nil:
 		return Status{}, errNoImport
 	case m.Node == im.Server.Topology.Load().Self:
-		return im.handleRequest(peerRequest{Op: op})
+		return im.handleRequest(op)
 	default:
-		return im.callNode(im.ctx, m.Node, peerRequest{Op: op})
+		return im.callNode(im.ctx, m.Node, op)
 	}
 }
 
-func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, req peerRequest) (Status, error) {
-	text, _ := json.Marshal(req) // cannot fail, because all fields are strings
-	text, err := peer.QueryAndWait(ctx, im.Server.PeerNet, node, topic, text)
-	if err != nil && req.Op == opSwitch {
+func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, op string) (Status, error) {
+	text, err := peer.QueryAndWait(ctx, im.Server.PeerNet, node, topic, []byte(op))
+	if err != nil && op == opSwitch {
 		return Status{},
 			fmt.Errorf("the outcome of the switch is unknown, because %w; check `troupe import status`", err)
 	}
@@ -68,12 +62,12 @@ func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, re
 
 // handlePeerMessage handles a request from another node. It is called on an event loop.
 func (im *Importer) handlePeerMessage(_ topology.MemberNumber, content []byte, send func([]byte)) error {
-	var req peerRequest
-	if err := json.Unmarshal(content, &req); err != nil || send == nil {
+	if send == nil {
 		return errors.New("malformed import request")
 	}
+	op := string(content)
 	go func() {
-		st, err := im.handleRequest(req)
+		st, err := im.handleRequest(op)
 		response := peerResponse{Status: st}
 		if err != nil {
 			response.Error = err.Error()
@@ -84,21 +78,14 @@ func (im *Importer) handlePeerMessage(_ topology.MemberNumber, content []byte, s
 	return nil
 }
 
-func (im *Importer) handleRequest(req peerRequest) (Status, error) {
-	if req.Op == opConfirmSetting {
-		if req.Name != config.Upstream && req.Name != config.UpstreamState ||
-			im.Settings.Value(req.Name) != req.Value {
-			return Status{}, errors.New("setting not applied yet")
-		}
-		return Status{}, nil
-	}
+func (im *Importer) handleRequest(op string) (Status, error) {
 	j, err := im.currentJob()
 	if err != nil {
 		return Status{}, err
 	}
-	switch req.Op {
+	switch op {
 	case opCheck, opCompare:
-		err = j.beginCheck(req.Op == opCompare)
+		err = j.beginCheck(op == opCompare)
 	case opSwitch:
 		err = j.switchWrites()
 	case opStop:
@@ -111,7 +98,7 @@ func (im *Importer) handleRequest(req peerRequest) (Status, error) {
 func (im *Importer) currentJob() (j *job, err error) {
 	isLocal := false
 	err = waitUntil(im.ctx, func() bool {
-		m := im.master()
+		m := im.current()
 		j, isLocal = im.job.Load(), m != nil && m.Node == im.Server.Topology.Load().Self
 		return !isLocal || j != nil && j.master.ID == m.ID
 	})

@@ -90,7 +90,7 @@ func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData fun
 	if err := j.checkStaged(parts); err != nil {
 		return err
 	}
-	if m := j.Importer.master(); m != nil && m.State == admission.UpstreamLoading {
+	if m := j.current(); m != nil && m.State == admission.UpstreamLoading {
 		// An earlier attempt was interrupted, so the current data is not worth keeping.
 		return j.flushAndLoad(ctx, loadData)
 	}

@@ -167,7 +167,7 @@ func (a *attempt) switchAfterComparison(ctx context.Context) error {
 	if err := cmp.Or(err, a.checkNoWrites(ctx, a.compared), a.checkNoLoss(), context.Cause(a.ctx)); err != nil {
 		return err
 	}
-	if err := a.job.makeWritable(ctx); err != nil {
+	if err := a.job.makeWritable(); err != nil {
 		return err
 	}
 	a.job.Log.Info("import switch complete", "source", a.Address)

@@ -98,7 +98,7 @@ type Check struct {
 
 // Stats returns the progress of the import, or nil if there is none.
 func (im *Importer) Stats() *stats.Import {
-	m, j := im.master(), im.job.Load()
+	m, j := im.current(), im.job.Load()
 	if m == nil {
 		return nil
 	}

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"sync"
 	"time"
-
-	"github.com/troupedb/troupe/gateway/node/config"
 )
 
 const (
@@ -69,9 +67,9 @@ func (j *job) switchWrites() error {
 }
 
 // makeWritable ends the import once the cluster has all of the source's data.
-func (j *job) makeWritable(ctx context.Context) error {
+func (j *job) makeWritable() error {
 	j.stop()
-	if err := j.setClusterSetting(ctx, config.Upstream, ""); err != nil {
+	if err := j.end(true); err != nil {
 		return fmt.Errorf("the cluster has all the data, but is still read-only; run `troupe import stop` to make it "+
 			"writable: %w", err)
 	}
@@ -99,7 +97,7 @@ func (a *attempt) switchAfterPause(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := j.makeWritable(ctx); err != nil {
+	if err := j.makeWritable(); err != nil {
 		return fmt.Errorf("the source refuses writes, and %w", err)
 	}
 	pause := time.Since(began)

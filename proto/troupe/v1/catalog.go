@@ -49,3 +49,6 @@ func DecodeCatalogSnapshot(b []byte) (*CatalogSnapshot, error) {
 
 // Size returns the encoded size of f, in bytes.
 func (f *CatalogFunctions) Size() int { return proto.Size(f) }
+
+// Size returns the encoded size of u, in bytes.
+func (u *CatalogUpstream) Size() int { return proto.Size(u) }

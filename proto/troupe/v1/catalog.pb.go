@@ -21,6 +21,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// State says how current the cluster's data is.
+type CatalogUpstream_State int32
+
+const (
+	// The data is complete, but may be stale.
+	CatalogUpstream_STATE_DOWN CatalogUpstream_State = 0
+	// The data is incomplete.
+	CatalogUpstream_STATE_LOADING CatalogUpstream_State = 1
+	// The data follows the source.
+	CatalogUpstream_STATE_UP CatalogUpstream_State = 2
+)
+
+// Enum value maps for CatalogUpstream_State.
+var (
+	CatalogUpstream_State_name = map[int32]string{
+		0: "STATE_DOWN",
+		1: "STATE_LOADING",
+		2: "STATE_UP",
+	}
+	CatalogUpstream_State_value = map[string]int32{
+		"STATE_DOWN":    0,
+		"STATE_LOADING": 1,
+		"STATE_UP":      2,
+	}
+)
+
+func (x CatalogUpstream_State) Enum() *CatalogUpstream_State {
+	p := new(CatalogUpstream_State)
+	*p = x
+	return p
+}
+
+func (x CatalogUpstream_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CatalogUpstream_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_troupe_v1_catalog_proto_enumTypes[0].Descriptor()
+}
+
+func (CatalogUpstream_State) Type() protoreflect.EnumType {
+	return &file_troupe_v1_catalog_proto_enumTypes[0]
+}
+
+func (x CatalogUpstream_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CatalogUpstream_State.Descriptor instead.
+func (CatalogUpstream_State) EnumDescriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27, 0}
+}
+
 // CatalogEntry is one entry in the catalog's Raft log.
 type CatalogEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -62,6 +115,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Stop
 	//	*CatalogEntry_PlacementMode
 	//	*CatalogEntry_Quarantine
+	//	*CatalogEntry_Upstream
 	//	*CatalogEntry_DurableOffsets
 	//	*CatalogEntry_ForgetCopies
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
@@ -408,6 +462,15 @@ func (x *CatalogEntry) GetQuarantine() *CatalogQuarantine {
 	return nil
 }
 
+func (x *CatalogEntry) GetUpstream() *CatalogUpstream {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_Upstream); ok {
+			return x.Upstream
+		}
+	}
+	return nil
+}
+
 func (x *CatalogEntry) GetDurableOffsets() *CatalogDurableOffsets {
 	if x != nil {
 		if x, ok := x.Change.(*CatalogEntry_DurableOffsets); ok {
@@ -558,6 +621,10 @@ type CatalogEntry_Quarantine struct {
 	Quarantine *CatalogQuarantine `protobuf:"bytes,29,opt,name=quarantine,proto3,oneof"`
 }
 
+type CatalogEntry_Upstream struct {
+	Upstream *CatalogUpstream `protobuf:"bytes,30,opt,name=upstream,proto3,oneof"`
+}
+
 type CatalogEntry_DurableOffsets struct {
 	DurableOffsets *CatalogDurableOffsets `protobuf:"bytes,42,opt,name=durable_offsets,json=durableOffsets,proto3,oneof"`
 }
@@ -629,6 +696,8 @@ func (*CatalogEntry_Stop) isCatalogEntry_Change() {}
 func (*CatalogEntry_PlacementMode) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Quarantine) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_Upstream) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_DurableOffsets) isCatalogEntry_Change() {}
 
@@ -2337,6 +2406,270 @@ func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
+// CatalogUpstream says where the cluster's keys come from, if not from its clients. As an entry, it replaces the
+// message with the preceding version.
+type CatalogUpstream struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of changes so far.
+	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// Is not set while clients can write. The next three fields are then empty too.
+	//
+	// Types that are valid to be assigned to Source:
+	//
+	//	*CatalogUpstream_Import
+	//	*CatalogUpstream_Standby
+	Source isCatalogUpstream_Source `protobuf_oneof:"source"`
+	// Is unique for each import and each standby.
+	Id []byte `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	// Describes the client that started the import or the standby.
+	RequestedBy []byte                `protobuf:"bytes,5,opt,name=requested_by,json=requestedBy,proto3" json:"requested_by,omitempty"`
+	State       CatalogUpstream_State `protobuf:"varint,6,opt,name=state,proto3,enum=troupe.v1.CatalogUpstream_State" json:"state,omitempty"`
+	// The ID of the last import that was stopped while its data was incomplete.
+	AbandonedId   []byte `protobuf:"bytes,7,opt,name=abandoned_id,json=abandonedId,proto3" json:"abandoned_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogUpstream) Reset() {
+	*x = CatalogUpstream{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogUpstream) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogUpstream) ProtoMessage() {}
+
+func (x *CatalogUpstream) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogUpstream.ProtoReflect.Descriptor instead.
+func (*CatalogUpstream) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *CatalogUpstream) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *CatalogUpstream) GetSource() isCatalogUpstream_Source {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *CatalogUpstream) GetImport() *CatalogImport {
+	if x != nil {
+		if x, ok := x.Source.(*CatalogUpstream_Import); ok {
+			return x.Import
+		}
+	}
+	return nil
+}
+
+func (x *CatalogUpstream) GetStandby() *CatalogStandby {
+	if x != nil {
+		if x, ok := x.Source.(*CatalogUpstream_Standby); ok {
+			return x.Standby
+		}
+	}
+	return nil
+}
+
+func (x *CatalogUpstream) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *CatalogUpstream) GetRequestedBy() []byte {
+	if x != nil {
+		return x.RequestedBy
+	}
+	return nil
+}
+
+func (x *CatalogUpstream) GetState() CatalogUpstream_State {
+	if x != nil {
+		return x.State
+	}
+	return CatalogUpstream_STATE_DOWN
+}
+
+func (x *CatalogUpstream) GetAbandonedId() []byte {
+	if x != nil {
+		return x.AbandonedId
+	}
+	return nil
+}
+
+type isCatalogUpstream_Source interface {
+	isCatalogUpstream_Source()
+}
+
+type CatalogUpstream_Import struct {
+	Import *CatalogImport `protobuf:"bytes,2,opt,name=import,proto3,oneof"`
+}
+
+type CatalogUpstream_Standby struct {
+	Standby *CatalogStandby `protobuf:"bytes,3,opt,name=standby,proto3,oneof"`
+}
+
+func (*CatalogUpstream_Import) isCatalogUpstream_Source() {}
+
+func (*CatalogUpstream_Standby) isCatalogUpstream_Source() {}
+
+// CatalogImport is an import from a Redis server or from files.
+type CatalogImport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of the member that runs the import.
+	Node uint32 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	// Includes the password. It is empty if a client uploads files.
+	Url  []byte `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	Host []byte `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
+	Port uint32 `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
+	// Lets the import use SCAN and DUMP if the source refuses PSYNC.
+	MayScan bool `protobuf:"varint,5,opt,name=may_scan,json=mayScan,proto3" json:"may_scan,omitempty"`
+	// Is set once the import has been in STATE_UP.
+	Synced        bool `protobuf:"varint,6,opt,name=synced,proto3" json:"synced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogImport) Reset() {
+	*x = CatalogImport{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogImport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogImport) ProtoMessage() {}
+
+func (x *CatalogImport) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogImport.ProtoReflect.Descriptor instead.
+func (*CatalogImport) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *CatalogImport) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *CatalogImport) GetUrl() []byte {
+	if x != nil {
+		return x.Url
+	}
+	return nil
+}
+
+func (x *CatalogImport) GetHost() []byte {
+	if x != nil {
+		return x.Host
+	}
+	return nil
+}
+
+func (x *CatalogImport) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *CatalogImport) GetMayScan() bool {
+	if x != nil {
+		return x.MayScan
+	}
+	return false
+}
+
+func (x *CatalogImport) GetSynced() bool {
+	if x != nil {
+		return x.Synced
+	}
+	return false
+}
+
+// CatalogStandby makes the cluster follow a backup archive.
+type CatalogStandby struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ArchiveUrl    []byte                 `protobuf:"bytes,1,opt,name=archive_url,json=archiveUrl,proto3" json:"archive_url,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogStandby) Reset() {
+	*x = CatalogStandby{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogStandby) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogStandby) ProtoMessage() {}
+
+func (x *CatalogStandby) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogStandby.ProtoReflect.Descriptor instead.
+func (*CatalogStandby) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *CatalogStandby) GetArchiveUrl() []byte {
+	if x != nil {
+		return x.ArchiveUrl
+	}
+	return nil
+}
+
 // CatalogFunctionSwap replaces all function libraries if they are still at the given version.
 type CatalogFunctionSwap struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2349,7 +2682,7 @@ type CatalogFunctionSwap struct {
 
 func (x *CatalogFunctionSwap) Reset() {
 	*x = CatalogFunctionSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2694,7 @@ func (x *CatalogFunctionSwap) String() string {
 func (*CatalogFunctionSwap) ProtoMessage() {}
 
 func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2707,7 @@ func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
 func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogFunctionSwap) GetVersion() uint64 {
@@ -2403,7 +2736,7 @@ type CatalogFunctions struct {
 
 func (x *CatalogFunctions) Reset() {
 	*x = CatalogFunctions{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2748,7 @@ func (x *CatalogFunctions) String() string {
 func (*CatalogFunctions) ProtoMessage() {}
 
 func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2761,7 @@ func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
 func (*CatalogFunctions) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogFunctions) GetVersion() uint64 {
@@ -2457,7 +2790,7 @@ type CatalogLibrary struct {
 
 func (x *CatalogLibrary) Reset() {
 	*x = CatalogLibrary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2802,7 @@ func (x *CatalogLibrary) String() string {
 func (*CatalogLibrary) ProtoMessage() {}
 
 func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2815,7 @@ func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
 func (*CatalogLibrary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogLibrary) GetName() []byte {
@@ -2518,7 +2851,7 @@ type CatalogFunction struct {
 
 func (x *CatalogFunction) Reset() {
 	*x = CatalogFunction{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2530,7 +2863,7 @@ func (x *CatalogFunction) String() string {
 func (*CatalogFunction) ProtoMessage() {}
 
 func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2543,7 +2876,7 @@ func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
 func (*CatalogFunction) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogFunction) GetName() []byte {
@@ -2584,7 +2917,7 @@ type CatalogPlacementMode struct {
 
 func (x *CatalogPlacementMode) Reset() {
 	*x = CatalogPlacementMode{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +2929,7 @@ func (x *CatalogPlacementMode) String() string {
 func (*CatalogPlacementMode) ProtoMessage() {}
 
 func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +2942,7 @@ func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacementMode.ProtoReflect.Descriptor instead.
 func (*CatalogPlacementMode) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogPlacementMode) GetMode() uint32 {
@@ -2636,7 +2969,7 @@ type CatalogQuarantine struct {
 
 func (x *CatalogQuarantine) Reset() {
 	*x = CatalogQuarantine{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2981,7 @@ func (x *CatalogQuarantine) String() string {
 func (*CatalogQuarantine) ProtoMessage() {}
 
 func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2994,7 @@ func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogQuarantine.ProtoReflect.Descriptor instead.
 func (*CatalogQuarantine) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogQuarantine) GetMember() uint32 {
@@ -2709,7 +3042,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +3054,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +3067,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -2755,7 +3088,7 @@ type CatalogIncarnation struct {
 
 func (x *CatalogIncarnation) Reset() {
 	*x = CatalogIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +3100,7 @@ func (x *CatalogIncarnation) String() string {
 func (*CatalogIncarnation) ProtoMessage() {}
 
 func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +3113,7 @@ func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogIncarnation) GetId() []byte {
@@ -2807,7 +3140,7 @@ type CatalogPlaceReplicas struct {
 
 func (x *CatalogPlaceReplicas) Reset() {
 	*x = CatalogPlaceReplicas{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2819,7 +3152,7 @@ func (x *CatalogPlaceReplicas) String() string {
 func (*CatalogPlaceReplicas) ProtoMessage() {}
 
 func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2832,7 +3165,7 @@ func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlaceReplicas.ProtoReflect.Descriptor instead.
 func (*CatalogPlaceReplicas) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogPlaceReplicas) GetPlacements() []*CatalogPlacement {
@@ -2855,7 +3188,7 @@ type CatalogPlacement struct {
 
 func (x *CatalogPlacement) Reset() {
 	*x = CatalogPlacement{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2867,7 +3200,7 @@ func (x *CatalogPlacement) String() string {
 func (*CatalogPlacement) ProtoMessage() {}
 
 func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2880,7 +3213,7 @@ func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacement.ProtoReflect.Descriptor instead.
 func (*CatalogPlacement) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogPlacement) GetShard() uint32 {
@@ -2920,7 +3253,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +3265,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +3278,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -2999,7 +3332,7 @@ type CatalogReplicaDrop struct {
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3011,7 +3344,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3024,7 +3357,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -3114,7 +3447,7 @@ type CatalogFailover struct {
 
 func (x *CatalogFailover) Reset() {
 	*x = CatalogFailover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3459,7 @@ func (x *CatalogFailover) String() string {
 func (*CatalogFailover) ProtoMessage() {}
 
 func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3472,7 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
 func (*CatalogFailover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
@@ -3245,7 +3578,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3590,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3603,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -3304,7 +3637,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3316,7 +3649,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3329,7 +3662,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -3373,7 +3706,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3718,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3731,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -3434,7 +3767,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3446,7 +3779,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3459,7 +3792,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -3515,7 +3848,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3860,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3873,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -3569,7 +3902,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3581,7 +3914,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3594,7 +3927,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -3676,7 +4009,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3688,7 +4021,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3701,7 +4034,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3970,7 +4303,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3982,7 +4315,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3995,7 +4328,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -4044,7 +4377,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4056,7 +4389,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4069,7 +4402,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -4133,7 +4466,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4478,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4491,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -4385,13 +4718,14 @@ type CatalogSnapshot struct {
 	// A placement.Mode.
 	PlacementMode uint32             `protobuf:"varint,26,opt,name=placement_mode,json=placementMode,proto3" json:"placement_mode,omitempty"`
 	Quarantine    *CatalogQuarantine `protobuf:"bytes,27,opt,name=quarantine,proto3" json:"quarantine,omitempty"`
+	Upstream      *CatalogUpstream   `protobuf:"bytes,28,opt,name=upstream,proto3" json:"upstream,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4403,7 +4737,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4416,7 +4750,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -4643,6 +4977,13 @@ func (x *CatalogSnapshot) GetQuarantine() *CatalogQuarantine {
 	return nil
 }
 
+func (x *CatalogSnapshot) GetUpstream() *CatalogUpstream {
+	if x != nil {
+		return x.Upstream
+	}
+	return nil
+}
+
 // CatalogLoss is the encoding of a topology.Loss.
 type CatalogLoss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4658,7 +4999,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4670,7 +5011,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4683,7 +5024,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -4738,7 +5079,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4750,7 +5091,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4763,7 +5104,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{52}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4792,7 +5133,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4804,7 +5145,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4817,7 +5158,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{53}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4891,7 +5232,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4903,7 +5244,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4916,7 +5257,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{54}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4951,7 +5292,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa5\x11\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xdf\x11\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x126\n" +
 	"\bidentity\x18= \x01(\v2\x1a.troupe.v1.CatalogIdentityR\bidentity\x12;\n" +
@@ -4996,7 +5337,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0eplacement_mode\x18\x1c \x01(\v2\x1f.troupe.v1.CatalogPlacementModeH\x00R\rplacementMode\x12>\n" +
 	"\n" +
 	"quarantine\x18\x1d \x01(\v2\x1c.troupe.v1.CatalogQuarantineH\x00R\n" +
-	"quarantine\x12K\n" +
+	"quarantine\x128\n" +
+	"\bupstream\x18\x1e \x01(\v2\x1a.troupe.v1.CatalogUpstreamH\x00R\bupstream\x12K\n" +
 	"\x0fdurable_offsets\x18* \x01(\v2 .troupe.v1.CatalogDurableOffsetsH\x00R\x0edurableOffsets\x12E\n" +
 	"\rforget_copies\x18+ \x01(\v2\x1e.troupe.v1.CatalogForgetCopiesH\x00R\fforgetCopiesB\b\n" +
 	"\x06change\"S\n" +
@@ -5114,7 +5456,31 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"'\n" +
 	"\x11CatalogScriptLoad\x12\x12\n" +
 	"\x04body\x18\x01 \x01(\fR\x04body\"\x14\n" +
-	"\x12CatalogScriptFlush\"h\n" +
+	"\x12CatalogScriptFlush\"\xe8\x02\n" +
+	"\x0fCatalogUpstream\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
+	"\x06import\x18\x02 \x01(\v2\x18.troupe.v1.CatalogImportH\x00R\x06import\x125\n" +
+	"\astandby\x18\x03 \x01(\v2\x19.troupe.v1.CatalogStandbyH\x00R\astandby\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\fR\x02id\x12!\n" +
+	"\frequested_by\x18\x05 \x01(\fR\vrequestedBy\x126\n" +
+	"\x05state\x18\x06 \x01(\x0e2 .troupe.v1.CatalogUpstream.StateR\x05state\x12!\n" +
+	"\fabandoned_id\x18\a \x01(\fR\vabandonedId\"8\n" +
+	"\x05State\x12\x0e\n" +
+	"\n" +
+	"STATE_DOWN\x10\x00\x12\x11\n" +
+	"\rSTATE_LOADING\x10\x01\x12\f\n" +
+	"\bSTATE_UP\x10\x02B\b\n" +
+	"\x06source\"\x90\x01\n" +
+	"\rCatalogImport\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\rR\x04node\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\fR\x03url\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\fR\x04host\x12\x12\n" +
+	"\x04port\x18\x04 \x01(\rR\x04port\x12\x19\n" +
+	"\bmay_scan\x18\x05 \x01(\bR\amayScan\x12\x16\n" +
+	"\x06synced\x18\x06 \x01(\bR\x06synced\"1\n" +
+	"\x0eCatalogStandby\x12\x1f\n" +
+	"\varchive_url\x18\x01 \x01(\fR\n" +
+	"archiveUrl\"h\n" +
 	"\x13CatalogFunctionSwap\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x127\n" +
 	"\tlibraries\x18\x03 \x03(\v2\x19.troupe.v1.CatalogLibraryR\tlibraries\"e\n" +
@@ -5298,8 +5664,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\bunlinked\x18\x19 \x03(\rR\bunlinked\x12\x16\n" +
 	"\x06wanted\x18\x1a \x03(\rR\x06wanted\x12#\n" +
 	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\x12%\n" +
-	"\x0estale_versions\x18\x1c \x03(\x04R\rstaleVersions\"\xf4\n" +
-	"\n" +
+	"\x0estale_versions\x18\x1c \x03(\x04R\rstaleVersions\"\xac\v\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5340,7 +5705,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0eplacement_mode\x18\x1a \x01(\rR\rplacementMode\x12<\n" +
 	"\n" +
 	"quarantine\x18\x1b \x01(\v2\x1c.troupe.v1.CatalogQuarantineR\n" +
-	"quarantine\"\x81\x01\n" +
+	"quarantine\x126\n" +
+	"\bupstream\x18\x1c \x01(\v2\x1a.troupe.v1.CatalogUpstreamR\bupstream\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
@@ -5379,153 +5745,163 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_troupe_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_troupe_v1_catalog_proto_goTypes = []any{
-	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
-	(*CatalogIdentity)(nil),            // 1: troupe.v1.CatalogIdentity
-	(*CatalogOutcome)(nil),             // 2: troupe.v1.CatalogOutcome
-	(*CatalogBootstrap)(nil),           // 3: troupe.v1.CatalogBootstrap
-	(*CatalogKeyPatterns)(nil),         // 4: troupe.v1.CatalogKeyPatterns
-	(*CatalogLead)(nil),                // 5: troupe.v1.CatalogLead
-	(*CatalogJoin)(nil),                // 6: troupe.v1.CatalogJoin
-	(*CatalogForgetCopies)(nil),        // 7: troupe.v1.CatalogForgetCopies
-	(*CatalogRecoveryPoint)(nil),       // 8: troupe.v1.CatalogRecoveryPoint
-	(*CatalogPosition)(nil),            // 9: troupe.v1.CatalogPosition
-	(*CatalogDurableOffsets)(nil),      // 10: troupe.v1.CatalogDurableOffsets
-	(*CatalogRollback)(nil),            // 11: troupe.v1.CatalogRollback
-	(*CatalogStoredShard)(nil),         // 12: troupe.v1.CatalogStoredShard
-	(*CatalogDown)(nil),                // 13: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),                  // 14: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),             // 15: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),                // 16: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),                // 17: troupe.v1.CatalogLeft
-	(*CatalogRemove)(nil),              // 18: troupe.v1.CatalogRemove
-	(*CatalogMoveBegin)(nil),           // 19: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),          // 20: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),           // 21: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),            // 22: troupe.v1.CatalogSettings
-	(*CatalogSettingsSwap)(nil),        // 23: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),             // 24: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),          // 25: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),         // 26: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil),        // 27: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),           // 28: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),             // 29: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),            // 30: troupe.v1.CatalogFunction
-	(*CatalogPlacementMode)(nil),       // 31: troupe.v1.CatalogPlacementMode
-	(*CatalogQuarantine)(nil),          // 32: troupe.v1.CatalogQuarantine
-	(*CatalogBalance)(nil),             // 33: troupe.v1.CatalogBalance
-	(*CatalogIncarnation)(nil),         // 34: troupe.v1.CatalogIncarnation
-	(*CatalogPlaceReplicas)(nil),       // 35: troupe.v1.CatalogPlaceReplicas
-	(*CatalogPlacement)(nil),           // 36: troupe.v1.CatalogPlacement
-	(*CatalogReplicaAdd)(nil),          // 37: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 38: troupe.v1.CatalogReplicaDrop
-	(*CatalogFailover)(nil),            // 39: troupe.v1.CatalogFailover
-	(*CatalogRaiseVersion)(nil),        // 40: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 41: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 42: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 43: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 44: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 45: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 46: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 47: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 48: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 49: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 50: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 51: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 52: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 53: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 54: troupe.v1.CatalogPreviousIncarnation
+	(CatalogUpstream_State)(0),         // 0: troupe.v1.CatalogUpstream.State
+	(*CatalogEntry)(nil),               // 1: troupe.v1.CatalogEntry
+	(*CatalogIdentity)(nil),            // 2: troupe.v1.CatalogIdentity
+	(*CatalogOutcome)(nil),             // 3: troupe.v1.CatalogOutcome
+	(*CatalogBootstrap)(nil),           // 4: troupe.v1.CatalogBootstrap
+	(*CatalogKeyPatterns)(nil),         // 5: troupe.v1.CatalogKeyPatterns
+	(*CatalogLead)(nil),                // 6: troupe.v1.CatalogLead
+	(*CatalogJoin)(nil),                // 7: troupe.v1.CatalogJoin
+	(*CatalogForgetCopies)(nil),        // 8: troupe.v1.CatalogForgetCopies
+	(*CatalogRecoveryPoint)(nil),       // 9: troupe.v1.CatalogRecoveryPoint
+	(*CatalogPosition)(nil),            // 10: troupe.v1.CatalogPosition
+	(*CatalogDurableOffsets)(nil),      // 11: troupe.v1.CatalogDurableOffsets
+	(*CatalogRollback)(nil),            // 12: troupe.v1.CatalogRollback
+	(*CatalogStoredShard)(nil),         // 13: troupe.v1.CatalogStoredShard
+	(*CatalogDown)(nil),                // 14: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),                  // 15: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),             // 16: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),                // 17: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),                // 18: troupe.v1.CatalogLeft
+	(*CatalogRemove)(nil),              // 19: troupe.v1.CatalogRemove
+	(*CatalogMoveBegin)(nil),           // 20: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),          // 21: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),           // 22: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),            // 23: troupe.v1.CatalogSettings
+	(*CatalogSettingsSwap)(nil),        // 24: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),             // 25: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),          // 26: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),         // 27: troupe.v1.CatalogScriptFlush
+	(*CatalogUpstream)(nil),            // 28: troupe.v1.CatalogUpstream
+	(*CatalogImport)(nil),              // 29: troupe.v1.CatalogImport
+	(*CatalogStandby)(nil),             // 30: troupe.v1.CatalogStandby
+	(*CatalogFunctionSwap)(nil),        // 31: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),           // 32: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),             // 33: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),            // 34: troupe.v1.CatalogFunction
+	(*CatalogPlacementMode)(nil),       // 35: troupe.v1.CatalogPlacementMode
+	(*CatalogQuarantine)(nil),          // 36: troupe.v1.CatalogQuarantine
+	(*CatalogBalance)(nil),             // 37: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 38: troupe.v1.CatalogIncarnation
+	(*CatalogPlaceReplicas)(nil),       // 39: troupe.v1.CatalogPlaceReplicas
+	(*CatalogPlacement)(nil),           // 40: troupe.v1.CatalogPlacement
+	(*CatalogReplicaAdd)(nil),          // 41: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 42: troupe.v1.CatalogReplicaDrop
+	(*CatalogFailover)(nil),            // 43: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 44: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 45: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 46: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 47: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 48: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 49: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 50: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 51: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 52: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 53: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 54: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 55: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 56: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 57: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 58: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
-	1,  // 0: troupe.v1.CatalogEntry.identity:type_name -> troupe.v1.CatalogIdentity
-	3,  // 1: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
-	5,  // 2: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
-	6,  // 3: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
-	13, // 4: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
-	14, // 5: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
-	15, // 6: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
-	16, // 7: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
-	17, // 8: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
-	18, // 9: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
-	19, // 10: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
-	20, // 11: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
-	21, // 12: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
-	22, // 13: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
-	25, // 14: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
-	26, // 15: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	27, // 16: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	33, // 17: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	37, // 18: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	38, // 19: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	35, // 20: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
-	39, // 21: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
-	40, // 22: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	41, // 23: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	43, // 24: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
-	8,  // 25: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	11, // 26: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
-	23, // 27: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	52, // 28: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
-	4,  // 29: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	42, // 30: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
-	31, // 31: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
-	32, // 32: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
-	10, // 33: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
-	7,  // 34: troupe.v1.CatalogEntry.forget_copies:type_name -> troupe.v1.CatalogForgetCopies
-	46, // 35: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	24, // 36: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	46, // 37: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	44, // 38: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	12, // 39: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	9,  // 40: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	12, // 41: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	9,  // 42: troupe.v1.CatalogJoin.replica_commits:type_name -> troupe.v1.CatalogPosition
-	9,  // 43: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	9,  // 44: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
-	44, // 45: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	44, // 46: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	45, // 47: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	24, // 48: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	24, // 49: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	24, // 50: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	29, // 51: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	29, // 52: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	30, // 53: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	36, // 54: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
-	34, // 55: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	34, // 56: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	12, // 57: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	34, // 58: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	34, // 59: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	34, // 60: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
-	34, // 61: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
-	44, // 62: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	34, // 63: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	34, // 64: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	34, // 65: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	34, // 66: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	34, // 67: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	12, // 68: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	47, // 69: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	48, // 70: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	9,  // 71: troupe.v1.CatalogMember.resumed_from:type_name -> troupe.v1.CatalogPosition
-	46, // 72: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	49, // 73: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	24, // 74: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	28, // 75: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	2,  // 76: troupe.v1.CatalogSnapshot.outcomes:type_name -> troupe.v1.CatalogOutcome
-	54, // 77: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	53, // 78: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	8,  // 79: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	49, // 80: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	51, // 81: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	32, // 82: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
-	83, // [83:83] is the sub-list for method output_type
-	83, // [83:83] is the sub-list for method input_type
-	83, // [83:83] is the sub-list for extension type_name
-	83, // [83:83] is the sub-list for extension extendee
-	0,  // [0:83] is the sub-list for field type_name
+	2,  // 0: troupe.v1.CatalogEntry.identity:type_name -> troupe.v1.CatalogIdentity
+	4,  // 1: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
+	6,  // 2: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
+	7,  // 3: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
+	14, // 4: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
+	15, // 5: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
+	16, // 6: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
+	17, // 7: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
+	18, // 8: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
+	19, // 9: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
+	20, // 10: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
+	21, // 11: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
+	22, // 12: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
+	23, // 13: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
+	26, // 14: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
+	27, // 15: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
+	31, // 16: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	37, // 17: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	41, // 18: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	42, // 19: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	39, // 20: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
+	43, // 21: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	44, // 22: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	45, // 23: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	47, // 24: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	9,  // 25: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	12, // 26: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
+	24, // 27: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	56, // 28: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	5,  // 29: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
+	46, // 30: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	35, // 31: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
+	36, // 32: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	28, // 33: troupe.v1.CatalogEntry.upstream:type_name -> troupe.v1.CatalogUpstream
+	11, // 34: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	8,  // 35: troupe.v1.CatalogEntry.forget_copies:type_name -> troupe.v1.CatalogForgetCopies
+	50, // 36: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	25, // 37: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	50, // 38: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	48, // 39: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	13, // 40: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	10, // 41: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	13, // 42: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	10, // 43: troupe.v1.CatalogJoin.replica_commits:type_name -> troupe.v1.CatalogPosition
+	10, // 44: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	10, // 45: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	48, // 46: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	48, // 47: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	49, // 48: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	25, // 49: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 50: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	25, // 51: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	29, // 52: troupe.v1.CatalogUpstream.import:type_name -> troupe.v1.CatalogImport
+	30, // 53: troupe.v1.CatalogUpstream.standby:type_name -> troupe.v1.CatalogStandby
+	0,  // 54: troupe.v1.CatalogUpstream.state:type_name -> troupe.v1.CatalogUpstream.State
+	33, // 55: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	33, // 56: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	34, // 57: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	40, // 58: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
+	38, // 59: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	38, // 60: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	13, // 61: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	38, // 62: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	38, // 63: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	38, // 64: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
+	38, // 65: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
+	48, // 66: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	38, // 67: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	38, // 68: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	38, // 69: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	38, // 70: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	38, // 71: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	13, // 72: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	51, // 73: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	52, // 74: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	10, // 75: troupe.v1.CatalogMember.resumed_from:type_name -> troupe.v1.CatalogPosition
+	50, // 76: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	53, // 77: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	25, // 78: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	32, // 79: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	3,  // 80: troupe.v1.CatalogSnapshot.outcomes:type_name -> troupe.v1.CatalogOutcome
+	58, // 81: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	57, // 82: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	9,  // 83: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	53, // 84: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	55, // 85: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	36, // 86: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	28, // 87: troupe.v1.CatalogSnapshot.upstream:type_name -> troupe.v1.CatalogUpstream
+	88, // [88:88] is the sub-list for method output_type
+	88, // [88:88] is the sub-list for method input_type
+	88, // [88:88] is the sub-list for extension type_name
+	88, // [88:88] is the sub-list for extension extendee
+	0,  // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -5566,21 +5942,27 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Stop)(nil),
 		(*CatalogEntry_PlacementMode)(nil),
 		(*CatalogEntry_Quarantine)(nil),
+		(*CatalogEntry_Upstream)(nil),
 		(*CatalogEntry_DurableOffsets)(nil),
 		(*CatalogEntry_ForgetCopies)(nil),
+	}
+	file_troupe_v1_catalog_proto_msgTypes[27].OneofWrappers = []any{
+		(*CatalogUpstream_Import)(nil),
+		(*CatalogUpstream_Standby)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   55,
+			NumEnums:      1,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_troupe_v1_catalog_proto_goTypes,
 		DependencyIndexes: file_troupe_v1_catalog_proto_depIdxs,
+		EnumInfos:         file_troupe_v1_catalog_proto_enumTypes,
 		MessageInfos:      file_troupe_v1_catalog_proto_msgTypes,
 	}.Build()
 	File_troupe_v1_catalog_proto = out.File

@@ -1,0 +1,43 @@
+package server_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
+)
+
+// TestUpstreamStateReachesAllNodes checks both invariants of package upstreamstate, with nodes that lag.
+func TestUpstreamStateReachesAllNodes(t *testing.T) {
+	nodes, clients := startStaticCluster(t, 3, 3, false)
+	servertest.CatalogOf(nodes[0]).SetLag(20 * time.Millisecond)
+	want := admission.Upstream{
+		ID: "id", URL: "redis://:secret@source:6379", Host: "source", Port: 6379, RequestedBy: "alice",
+		MayScan: true, Synced: true, State: admission.UpstreamLoading,
+		Node: 4, // No node runs this import.
+	}
+	outdated := nodes[0].UpstreamState.Load()
+	if _, err := nodes[0].UpstreamState.Swap(t.Context(), outdated.With(&want)); err != nil {
+		t.Fatal(err)
+	}
+	for i, node := range nodes {
+		if got := node.UpstreamState.Load().Upstream; got == nil || *got != want {
+			t.Errorf("node %d has %+v, want %+v", i, got, want)
+		}
+		if err := clients[i].Get(t.Context(), "k").Err(); err == nil || !strings.HasPrefix(err.Error(), "LOADING") {
+			t.Errorf("GET on node %d: got %v, want LOADING", i, err)
+		}
+	}
+	if _, err := nodes[1].UpstreamState.Swap(t.Context(), outdated); !errors.Is(err, upstreamstate.ErrConflict) {
+		t.Errorf("a change of an outdated record: got %v, want a conflict", err)
+	}
+	err := clients[0].Do(t.Context(), "REPLICAOF", strings.Repeat("x", catalog.MaxUpstreamText), 1).Err()
+	if err == nil || !strings.Contains(err.Error(), "exceed the limit") || !nodes[0].UpstreamState.Load().Has("id") {
+		t.Errorf("REPLICAOF with a host that is too long: got %v", err)
+	}
+}
