@@ -46,6 +46,7 @@ var purePackages = []string{
 	"coordinator/cluster/replication/replica",
 	"coordinator/saga",
 	"gateway/backup/archiver/rounds",
+	"gateway/redisync/upstream/phases",
 	"shard/engine",
 	"shard/keyspace",
 	"shard/locks",

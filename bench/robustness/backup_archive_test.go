@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/backup/restore"
 	"github.com/troupedb/troupe/gateway/node/control"
-	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
@@ -298,7 +298,7 @@ func TestRestoreInterruptedByCrash(t *testing.T) {
 	c.start(loader)
 	c.awaitRejoined(loader)
 	eventuallySlow(t, "the import to fail", func() bool {
-		return importStatus(t, other.addr()).Phase == upstream.Failed
+		return importStatus(t, other.addr()).Phase == phases.Failed
 	})
 	expectRefusal := func() {
 		t.Helper()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 var immediateSync = []string{"--repl-diskless-sync", "no", "--hz", "100"}
@@ -202,7 +202,7 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 	} {
 		troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 		runLines(t, source, line)
-		eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+		eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == phases.Failed })
 		troupeImport(t, node, 1, want, "status")
 		troupeImport(t, node, 0, "accepts writes", "stop")
 	}

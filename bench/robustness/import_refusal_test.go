@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 func TestImportRefusesSourceWithoutReplication(t *testing.T) {
@@ -35,7 +35,7 @@ func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	awaitReply(t, node, "2", "DBSIZE")
 	// The source does not repeat SELECT when the link resumes.
 	send("CLIENT KILL TYPE replica|SET c 3")
-	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == phases.Failed })
 	troupeImport(t, node, 1, "wrote to database 20", "status")
 	expectReply(t, node, "2", "DBSIZE")
 
@@ -43,7 +43,7 @@ func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	troupeImport(t, node, 0, "accepts writes", "stop")
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 	send("MOVE a 20")
-	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == phases.Failed })
 	troupeImport(t, node, 1, "only databases 0 to 15", "status")
 }
 

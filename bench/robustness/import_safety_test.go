@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -107,7 +107,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 		[]string{"EXEC"}); err != nil {
 		t.Fatal(err)
 	}
-	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == phases.Failed })
 	troupeImport(t, node, 1, "database 19", "status")
 	expectReply(t, node, "3000", "DBSIZE")
 }

@@ -11,10 +11,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 // importerRules are the rules that the migration guide asks for. They exclude PSYNC, SYNC, CONFIG and CLIENT PAUSE.
@@ -109,7 +108,7 @@ func TestSwitchRepairsUnnotifiedChanges(t *testing.T) {
 	awaitReply(t, node, "1", "GET", "heard")
 	runLines(t, source, "CLIENT KILL USER importer")
 	awaitReply(t, node, "notifications have been lost", "TROUPE", "IMPORT", "STATUS")
-	eventuallySlow(t, "the link", func() bool { return importStatus(t, node).Phase == upstream.Following })
+	eventuallySlow(t, "the link", func() bool { return importStatus(t, node).Phase == phases.Following })
 
 	troupeImport(t, node, 0, "Switched", "switch")
 	awaitEqual(t, "after the switch", node, source)
@@ -191,7 +190,7 @@ func TestImportRedisClusterWithoutPSYNC(t *testing.T) {
 	masters[0] = addrs[3]
 	eventuallySlow(t, "a copy from the new master", func() bool {
 		st := importStatus(t, node)
-		return st.Phase == upstream.Following && slices.Contains(st.Source.Masters, masters[0])
+		return st.Phase == phases.Following && slices.Contains(st.Source.Masters, masters[0])
 	})
 	stop()
 	runLines(t, masters[1], "FLUSHALL|SET c 1")

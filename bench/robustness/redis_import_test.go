@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -50,7 +51,7 @@ func awaitSync(t *testing.T, addr string, syncs int) {
 	t.Helper()
 	eventuallySlow(t, "the import to follow its source", func() bool {
 		st := importStatus(t, addr)
-		return st.Phase == upstream.Following && st.Syncs >= syncs
+		return st.Phase == phases.Following && st.Syncs >= syncs
 	})
 }
 
@@ -140,7 +141,7 @@ func TestImportDetectsDivergence(t *testing.T) {
 
 	run(node, "SET l text")
 	run(source, "RPUSH l c")
-	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == phases.Failed })
 	troupeImport(t, node, 1, `"RPUSH l" failed on this cluster: WRONGTYPE`, "status")
 	troupeImport(t, node, 1, "is not currently following", "switch")
 	awaitField(t, node, "master_link_status", "down")

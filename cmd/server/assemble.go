@@ -162,7 +162,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Changed: n.applyUpstream,
 	})
 	n.upstream = upstream.New(upstream.Options{
-		Network: cfg.Network, Backups: n.Archiver, State: n.UpstreamState,
+		System: n.Coordinator.System, Network: cfg.Network, Backups: n.Archiver, State: n.UpstreamState,
 		Server: n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
 	})
 	n.Standby = n.newStandby(cfg, log)

@@ -197,9 +197,8 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 		return err
 	}
 	n.startWatchdog()
-	n.upstream.Start()
 	n.Standby.Start()
-	return nil
+	return n.upstream.Start()
 }
 
 // Stop stops the node. It flushes pending replies before it closes client connections. Components are nil only if the

@@ -1,11 +1,15 @@
 package server_test
 
 import (
+	"bytes"
 	"errors"
+	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/node/admission"
@@ -40,4 +44,48 @@ func TestUpstreamStateReachesAllNodes(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "exceed the limit") || !nodes[0].UpstreamState.Load().Has("id") {
 		t.Errorf("REPLICAOF with a host that is too long: got %v", err)
 	}
+	status, err := clients[2].Do(t.Context(), "TROUPE", "IMPORT", "STOP").Text()
+	if r := nodes[1].UpstreamState.Load(); r.AbandonedID != "id" || !strings.Contains(status, "not finished loading") {
+		t.Errorf("a stop while loading returns %q, %v and leaves %+v", status, err, r)
+	}
+}
+
+// panickingLog panics when it first receives a message, and closes repeated when it receives it again.
+type panickingLog struct {
+	message  string
+	count    atomic.Int32
+	repeated chan struct{}
+}
+
+func (l *panickingLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(l.message)) {
+		switch l.count.Add(1) {
+		case 1:
+			panic("injected panic")
+		case 2:
+			close(l.repeated)
+		}
+	}
+	return len(line), nil
+}
+
+func TestImporterSurvivesPanic(t *testing.T) {
+	log := &panickingLog{message: "import interrupted", repeated: make(chan struct{})} // The actor logs this.
+	_, clients := startStaticCluster(t, 1, 1, false, func(cfg *server.Config) {
+		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+	})
+	do := func(args ...any) {
+		t.Helper()
+		if err := clients[0].Do(t.Context(), args...).Err(); err != nil {
+			t.Fatalf("%v: %v", args, err)
+		}
+	}
+	do("REPLICAOF", "127.0.0.1", 0)
+	select {
+	case <-log.repeated:
+	case <-time.After(clusterTimeout):
+		t.Fatal("the import has not continued after the panic")
+	}
+	do("REPLICAOF", "NO", "ONE")
+	do("SET", "k", "v")
 }

@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
-	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -19,6 +18,7 @@ const lagPollInterval = 250 * time.Millisecond
 
 // attempt is one full sync and the replication that follows it. The source may be a Redis Cluster, so there is one link
 // per master. If any master needs a new full sync, the attempt ends and the next attempt resyncs all masters.
+// It is the dataSource of an import from a server.
 type attempt struct {
 	job    *job
 	dialer *dialer
@@ -28,33 +28,39 @@ type attempt struct {
 	links      []*masterLink
 	lossMarker int64 // the value of lossMarker() when the attempt started
 
-	mu     sync.Mutex // serializes setLinkState
-	loaded bool       // all links have been up at the same time at least once
+	running sync.WaitGroup // the links and their monitors
 
-	// compared is the masters' activity before the last check, if that was a successful final comparison. It is guarded
-	// by job.busy.
+	// compared is the masters' activity before the last check, if that was a successful final comparison. It belongs
+	// to the running check or switch.
 	compared []activity
 
 	librariesMu sync.Mutex        // held while a link changes libraries and installs their union
 	libraries   []sourceLibraries // in the order of the links
 }
 
-// runAttempt runs one attempt and returns the reason why it ended.
-func (j *job) runAttempt(d *dialer) error {
-	source, err := d.inspect(j.ctx)
+// connect inspects the source, and creates a link and a monitor for each of its masters.
+func (a *attempt) connect() error {
+	j := a.job
+	if j.dialer == nil {
+		u, err := ParseURL(j.master.URL)
+		if err != nil {
+			return fatalError{err}
+		}
+		j.dialer = newDialer(j.Network, j.Server, j.Settings, u)
+	}
+	source, err := j.dialer.inspect(a.ctx)
 	if err != nil {
 		return err
 	}
-	source.WithoutPSYNC, source.UnownedSlots = j.withoutPSYNC, source.layout.unownedSlots()
+	source.WithoutPSYNC, source.UnownedSlots = j.report.Load().WithoutPSYNC, source.layout.unownedSlots()
 	// A new full sync would delete the keys of those slots, of which the cluster may have the only copy.
 	if before := j.currentStatus(); before.Syncs > 0 && source.UnownedSlots > before.Source.UnownedSlots {
 		return fmt.Errorf("%d slots of the source have no master. The cluster keeps its copy of their keys until they "+
 			"have one, or until you import again", source.UnownedSlots)
 	}
-	j.updateStatus(func(s *Status) { s.Source, s.Scanned = source.Source, 0 })
+	j.updateStatus(func(s *Status) { s.Source = source.Source })
 	j.failover.addReplicas(source.replicas)
-	a := &attempt{job: j, dialer: d, sourceInfo: source, lossMarker: lossMarker(j.Server)}
-	a.ctx, a.cancel = context.WithCancelCause(j.ctx)
+	a.dialer, a.sourceInfo, a.lossMarker = j.dialer, source, lossMarker(j.Server)
 	for i, addr := range source.Masters {
 		l := &masterLink{attempt: a, index: i, addr: addr}
 		l.limit.Store(noLimit)
@@ -64,36 +70,72 @@ func (j *job) runAttempt(d *dialer) error {
 		a.links = append(a.links, l)
 	}
 	j.attempt.Store(a)
-	defer j.attempt.Store(nil)
-	var monitors sync.WaitGroup
 	for _, l := range a.links {
-		monitors.Go(func() { a.cancel(a.monitorLag(l)) })
+		a.running.Go(func() { a.cancel(a.monitorLag(l)) })
 	}
-	receive, run := (*masterLink).receive, (*masterLink).run
-	if source.WithoutPSYNC {
+	return nil
+}
+
+func (a *attempt) receive() (parts []*stagedData, err error) {
+	if err := a.connect(); err != nil {
+		return nil, err
+	}
+	receive := (*masterLink).receive
+	if a.WithoutPSYNC {
 		a.assignIdentities()
 		receive = func(l *masterLink) error { return l.scanner.receive() }
-		run = func(l *masterLink) error { return l.scanner.run() }
 	}
-	a.eachLink(receive)
-	if a.ctx.Err() == nil && a.layout != nil {
-		a.eachLink((*masterLink).checkLayout)
+	err = a.eachLink(receive)
+	if err == nil && a.layout != nil {
+		err = a.eachLink((*masterLink).checkLayout)
 	}
-	if a.ctx.Err() == nil {
-		a.install()
+	if err != nil {
+		return nil, err
 	}
-	if a.ctx.Err() == nil {
-		a.eachLink(run)
+	for _, l := range a.links {
+		// Decoding a snapshot ends with its libraries, and precedes any deletion (redis-replication.md, invariant 1).
+		if invariants.Enabled && len(l.staged.libraries) == 0 {
+			panic("upstream: the data is replaced before the snapshot of " + l.addr + " has been decoded")
+		}
+		parts, a.libraries = append(parts, l.staged), append(a.libraries, l.staged.libraries...)
 	}
-	monitors.Wait()
+	return parts, nil
+}
+
+func (a *attempt) load() error {
+	if err := a.eachLink((*masterLink).load); err != nil {
+		return err
+	}
+	return a.links[0].applier.installLibraries(a.libraries)
+}
+
+// startLinks makes the links follow their masters until the attempt ends, and reports that end to the driver.
+func (a *attempt) startLinks() {
+	for _, l := range a.links {
+		run := l.run
+		if a.WithoutPSYNC {
+			run = l.scanner.run
+		}
+		a.running.Go(func() { a.cancel(run()) })
+	}
+	a.running.Go(func() {
+		<-a.ctx.Done()
+		result := a.job.resultOf(context.Cause(a.ctx))
+		a.job.send(func(v phases.View) phases.Step { return a.job.machine.AttemptFailed(v, result) })
+	})
+}
+
+func (a *attempt) close() {
+	a.running.Wait()
 	for _, l := range a.links {
 		l.close()
 	}
-	return context.Cause(a.ctx)
+	a.job.attempt.Store(nil)
 }
 
-// eachLink runs f for all links concurrently and waits for them. The first error cancels the attempt.
-func (a *attempt) eachLink(f func(*masterLink) error) {
+// eachLink runs f for all links concurrently and waits for them. The first error cancels the attempt. eachLink returns
+// the cause if the attempt has been cancelled for any reason.
+func (a *attempt) eachLink(f func(*masterLink) error) error {
 	var wg sync.WaitGroup
 	for _, l := range a.links {
 		wg.Go(func() {
@@ -103,48 +145,7 @@ func (a *attempt) eachLink(f func(*masterLink) error) {
 		})
 	}
 	wg.Wait()
-}
-
-// install replaces the cluster's data with the masters' snapshots, which have already been received and verified.
-func (a *attempt) install() {
-	var parts []*stagedData
-	for _, l := range a.links {
-		// Decoding a snapshot ends with its libraries, and precedes any deletion (redis-replication.md, invariant 1).
-		if invariants.Enabled && len(l.staged.libraries) == 0 {
-			panic("upstream: the data is replaced before the snapshot of " + l.addr + " has been decoded")
-		}
-		parts, a.libraries = append(parts, l.staged), append(a.libraries, l.staged.libraries...)
-	}
-	err := a.job.replaceData(a.ctx, parts, func() error {
-		a.eachLink((*masterLink).load)
-		if err := context.Cause(a.ctx); err != nil {
-			return err
-		}
-		return a.links[0].applier.installLibraries(a.libraries)
-	})
-	if err != nil {
-		a.cancel(err)
-	}
-}
-
-// setLinkState marks a link as up if downErr is nil, and as down otherwise. It publishes any resulting change in the
-// import's state.
-func (a *attempt) setLinkState(l *masterLink, downErr error) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	l.up = downErr == nil
-	switch {
-	case !slices.ContainsFunc(a.links, func(l *masterLink) bool { return !l.up }):
-		if err := a.job.publish(a.ctx, admission.UpstreamUp); err != nil {
-			return err
-		}
-		a.loaded = true
-		a.job.updateStatus(func(s *Status) { s.Phase, s.Problem = Following, "" })
-	case downErr != nil && a.loaded:
-		a.job.recordInterruption(downErr)
-		return a.job.publish(a.ctx, admission.UpstreamDown)
-	}
-	return nil
+	return context.Cause(a.ctx)
 }
 
 // monitorLag tracks a link's replication lag, and records the master's replicas for a later switch. It returns nil when
@@ -204,27 +205,5 @@ func (a *attempt) updateLag(s *Status) {
 	s.LagBytes = 0
 	for _, l := range a.links {
 		s.LagBytes += l.lag.Load()
-	}
-}
-
-var (
-	errBusy         = errors.New("a check or a switch is already in progress")
-	errTroupeSource = errors.New("the source is a Troupe cluster, whose offsets do not show replication lag; stop " +
-		"its writers, wait until WAIT on the source counts this replica, and then run `troupe import stop`")
-)
-
-// reserve locks j.busy for a check or a switch and returns the current attempt. On success, the caller must unlock
-// j.busy.
-func (j *job) reserve() (*attempt, error) {
-	switch a, phase := j.attempt.Load(), j.currentStatus().Phase; {
-	case a == nil || phase != Following:
-		return nil,
-			fmt.Errorf("the cluster is not currently following the source (%s); see `troupe import status`", phase)
-	case a.isTroupe:
-		return nil, errTroupeSource
-	case !j.busy.TryLock():
-		return nil, errBusy
-	default:
-		return a, nil
 	}
 }

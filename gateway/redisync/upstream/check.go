@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
@@ -44,7 +45,7 @@ var errTooManyDifferences = errors.New("too many differences")
 // beginCheck starts a check in the background. The result appears in the job's status. If final is set, it is the final
 // comparison of an import without PSYNC.
 func (j *job) beginCheck(final bool) error {
-	a, err := j.reserve()
+	a, err := j.reserve(phases.Check)
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (j *job) beginCheck(final bool) error {
 			if err == nil {
 				s.CheckSeconds = time.Since(began).Seconds()
 			}
-			j.busy.Unlock() // Unlock here, so that a client that sees the result can start a switch at once.
+			j.release() // Release here, so that a client that sees the result can start a switch at once.
 		})
 	}()
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -171,12 +172,12 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 			return Status{}, err
 		}
 		if action == "inspect" {
-			return Status{Phase: None, Source: source.Source}, nil
+			return Status{Phase: phases.None, Source: source.Source}, nil
 		}
-		return Status{Phase: Connecting, Source: source.Source}, im.follow(u, requestedBy, true)
+		return Status{Phase: phases.Connecting, Source: source.Source}, im.follow(u, requestedBy, true)
 	case len(args) > 0:
 	case action == "files":
-		return Status{Phase: Connecting}, im.follow(nil, requestedBy, false)
+		return Status{Phase: phases.Connecting}, im.follow(nil, requestedBy, false)
 	case action == "cancel":
 		return im.cancelUpload()
 	case action == opStop:

@@ -3,10 +3,11 @@ package upstream
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"sync/atomic"
 	"time"
+
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 // uploadIdleTimeout is the longest allowed pause in an upload.
@@ -20,10 +21,6 @@ var (
 	errUploadLost    = errors.New("the node that was receiving the files has restarted")
 	errNoUpload      = errors.New("no file import is in progress on this node")
 )
-
-// errIncomplete follows the error of an import from files that has left the data incomplete.
-var errIncomplete = errors.New("the cluster has only a part of the keys and refuses clients; repeat the import, or " +
-	"the restore with --replace, or accept the loss with `troupe import stop`")
 
 // maxFileList is the maximum size in bytes of the file list at the start of an upload.
 const maxFileList = 1 << 20
@@ -84,7 +81,7 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 		}
 	}
 	st := j.currentStatus()
-	if st.Phase == Failed {
+	if st.Phase == phases.Failed {
 		return st, errors.New(st.Problem)
 	}
 	return st, nil
@@ -111,22 +108,4 @@ func (im *Importer) uploadJob() (*job, error) {
 		return nil, errNoUpload
 	}
 	return j, nil
-}
-
-// readFiles replaces the cluster's keys with the uploaded data, and then makes the cluster writable again. If it fails
-// and leaves the data incomplete, the import stays in the catalog, so that clients are refused and no restore point is
-// taken until an operator has decided what to do.
-func (j *job) readFiles() error {
-	err := errUploadLost
-	if j.uploadID.Load() == j.master.ID {
-		err = j.replaceFromUpload()
-	}
-	switch endErr := j.end(err == nil); {
-	case err == nil:
-		return endErr
-	case endErr == nil:
-		return fmt.Errorf("%w; the cluster's data is unchanged", err)
-	default:
-		return fmt.Errorf("%w; %w", err, endErr)
-	}
 }

@@ -18,35 +18,40 @@ import (
 var ErrTrailingBytes = errors.New("the file continues after its checksum, so it is damaged or an AOF. " +
 	snapshot.AOFAdvice)
 
-// replaceFromUpload parses the upload twice: first to verify it while it is copied to a temporary file, and then to
-// load it from that file.
-func (j *job) replaceFromUpload() error {
-	staged, err := newStagedData(j)
-	if err != nil {
-		return err
-	}
-	defer staged.close()
-	if err := j.verifyUpload(staged); err != nil {
-		return err
-	}
-	return j.replaceData(j.ctx, []*stagedData{staged}, func() error { return j.loadUpload(staged) })
+// uploadSource is the dataSource of an import from files. It parses the upload twice: first to verify it while it is
+// copied to a temporary file, and then to load it from that file.
+type uploadSource struct {
+	job    *job
+	staged *stagedData
 }
 
-// verifyUpload receives and decodes the whole upload.
-func (j *job) verifyUpload(staged *stagedData) error {
-	if err := readUpload(staged.record(j.upload), func(name string, in io.Reader) (*rdb.Summary, error) {
-		return staged.verify(name, in, nil)
+func (u *uploadSource) receive() (_ []*stagedData, err error) {
+	j := u.job
+	if !j.uploadID.CompareAndSwap(j.master.ID, "") {
+		return nil, errUploadLost
+	}
+	if u.staged, err = newStagedData(j); err != nil {
+		return nil, err
+	}
+	if err := readUpload(u.staged.record(j.upload), func(name string, in io.Reader) (*rdb.Summary, error) {
+		return u.staged.verify(name, in, nil)
 	}); err != nil {
-		return err
+		return nil, err
 	}
-	if _, conflict := mergeLibraries(staged.libraries); conflict != "" {
-		return fmt.Errorf("the files conflict, because %s; make the servers agree and save them again", conflict)
+	if _, conflict := mergeLibraries(u.staged.libraries); conflict != "" {
+		return nil, fmt.Errorf("the files conflict, because %s; make the servers agree and save them again", conflict)
 	}
-	return nil
+	return []*stagedData{u.staged}, nil
 }
 
-// loadUpload loads the union of the verified files into the empty cluster.
-func (j *job) loadUpload(staged *stagedData) error {
+func (u *uploadSource) close() {
+	if u.staged != nil {
+		u.staged.close()
+	}
+}
+
+func (u *uploadSource) load() error {
+	j, staged := u.job, u.staged
 	a, err := newApplier(j, "files:0")
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -13,7 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/network"
+	"github.com/troupedb/troupe/actors/syncutil"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
@@ -21,6 +25,7 @@ import (
 	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/upstreamstate"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -35,6 +40,7 @@ const (
 
 // Options holds the dependencies of an Importer.
 type Options struct {
+	System    *actor.ActorSystem
 	Network   network.Network
 	Server    *session.Server
 	Settings  *config.Store
@@ -57,50 +63,53 @@ type Backups interface {
 // to the node that runs the job.
 type Importer struct {
 	Options
-	ctx       context.Context // cancelled when the node stops
-	cancel    context.CancelFunc
-	changed   chan struct{}
-	running   sync.WaitGroup
-	job       atomic.Pointer[job] // the most recent job
-	uploadID  atomic.Value        // the ID of the last import from files that a client of this process has begun
-	announcer announcer
+	ctx         context.Context // cancelled when the node stops
+	cancel      context.CancelFunc
+	pid         atomic.Pointer[actor.PID] // the driver; nil before Start
+	reconciled  syncutil.Broadcast        // notified when the driver has acted on the catalog's record
+	stopped     chan struct{}             // closed by confirmStop when the node's last job has exited
+	confirmStop func()
+	job         atomic.Pointer[job] // the most recent job
+	uploadID    atomic.Value        // the ID of the import from files whose upload a client is about to send
+	announcer   announcer
 }
 
 // New returns a node's Importer. It must be called before the node opens its peer connections. The caller must call
 // Stop.
 func New(n Options) *Importer {
-	im := &Importer{Options: n, changed: make(chan struct{}, 1), announcer: announcer{log: n.Log}}
+	im := &Importer{Options: n, stopped: make(chan struct{}), announcer: announcer{log: n.Log}}
+	im.confirmStop = sync.OnceFunc(func() { close(im.stopped) })
 	im.ctx, im.cancel = context.WithCancel(context.Background())
 	n.Server.PeerNet.Listen(topic, im.handlePeerMessage)
 	return im
 }
 
 // Start makes the Importer act on the catalog's record. Call it once the node is serving.
-func (im *Importer) Start() {
+func (im *Importer) Start() error {
 	im.announcer.start()
-	im.running.Go(func() {
-		for im.ctx.Err() == nil {
-			im.reconcile()
-			select {
-			case <-im.changed:
-			case <-im.ctx.Done():
-			}
-		}
-	})
+	props := actor.PropsFromProducer(func() actor.Actor { return &driver{Importer: im} }, system.AlwaysRestart())
+	pid, err := im.System.Root.SpawnNamed(props, "importer")
+	if err != nil {
+		return fmt.Errorf("start importer actor: %w", err)
+	}
+	im.pid.Store(pid)
+	return nil
 }
 
 // Stop stops the job. The catalog's record is unchanged, so the job starts again when the node restarts.
 func (im *Importer) Stop() {
 	im.cancel()
-	im.running.Wait()
+	if pid := im.pid.Load(); pid != nil {
+		im.System.Root.Send(pid, recordChanged{})
+		<-im.stopped
+	}
 }
 
 // Changed notifies the Importer of a new record in the catalog. It does not block, and calls must not overlap.
 func (im *Importer) Changed(r upstreamstate.Record) {
 	im.announcer.observe(r)
-	select {
-	case im.changed <- struct{}{}:
-	default:
+	if pid := im.pid.Load(); pid != nil {
+		im.System.Root.Send(pid, recordChanged{})
 	}
 }
 
@@ -127,21 +136,12 @@ func (im *Importer) current() *admission.Upstream { return im.State.Load().Impor
 var ErrStandby = errors.New("the cluster is a standby; see `troupe standby status`, or make it writable with " +
 	"`troupe standby promote`")
 
-// reconcile makes this node's job match the catalog's record. It stops a job whose import has ended or been replaced,
-// and starts a job if the import is assigned to this node.
-func (im *Importer) reconcile() {
-	m, j := im.current(), im.job.Load()
-	if j != nil {
-		if m != nil && m.ID == j.master.ID {
-			return
-		}
-		j.stop()
+// assigned returns the import that this node must run, or nil if there is none or the node is stopping.
+func (im *Importer) assigned() *admission.Upstream {
+	if u := im.current(); u != nil && u.Node == im.Server.Topology.Load().Self && im.ctx.Err() == nil {
+		return u
 	}
-	if m != nil && m.Node == im.Server.Topology.Load().Self {
-		j = newJob(im, m)
-		im.job.Store(j)
-		im.running.Go(j.run)
-	}
+	return nil
 }
 
 // follow makes the cluster follow the source u, replacing any current source. If u is nil, the source is an upload of
@@ -176,7 +176,7 @@ func (im *Importer) follow(u *url.URL, requestedBy string, mayScan bool) error {
 
 // stopImport makes the cluster writable. The status has a warning if the data is incomplete.
 func (im *Importer) stopImport() (Status, error) {
-	st, stopped := Status{Phase: None}, im.State.Load().Upstream
+	st, stopped := Status{Phase: phases.None}, im.State.Load().Upstream
 	if stopped == nil {
 		return st, nil
 	}

@@ -6,59 +6,116 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/node/upstreamstate"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
-
-// minRetryDelay and maxRetryDelay bound the backoff before reconnecting to a source.
-const (
-	minRetryDelay = 50 * time.Millisecond
-	maxRetryDelay = 2 * time.Second
-)
-
-var errStopped = errors.New("the import was stopped")
 
 // fatalError wraps an error that would recur on a retry, so it ends the job.
 type fatalError struct{ error }
 
-// job is one import.
+// job is one import on the node that runs it.
 type job struct {
 	*Importer
-	master  *admission.Upstream
-	ctx     context.Context
+	master  *admission.Upstream // the import's record when the job started
+	ctx     context.Context     // cancelled when the job is stopped or switched
 	cancel  context.CancelCauseFunc
-	done    chan struct{}
+	done    chan struct{}           // closed when the job has exited
 	upload  *upload                 // nil if the source is a server
-	attempt atomic.Pointer[attempt] // nil between attempts
-	busy    sync.Mutex              // held by a check or a switch
+	attempt atomic.Pointer[attempt] // nil between attempts, and if the source is an upload
+
+	// These fields belong to the driver, which publishes the machine's report after each event.
+	machine *phases.Machine
+	steps   sync.WaitGroup
+	report  atomic.Pointer[phases.Report]
+
+	// These fields belong to the running step.
+	replacement *replacement               // nil between attempts
+	dialer      *dialer                    // nil before the first attempt
+	identities  map[string]*masterIdentity // by ID in a Redis Cluster; see assignIdentities
 
 	failover failoverInfo
 
-	// These fields are used only by the job's goroutine.
-	withoutPSYNC bool                       // the source has refused PSYNC
-	identities   map[string]*masterIdentity // by ID in a Redis Cluster; see assignIdentities
-
 	mu     sync.Mutex
-	status Status
+	status Status // without the fields of report
 }
 
 func newJob(im *Importer, m *admission.Upstream) *job {
-	j := &job{Importer: im, master: m, done: make(chan struct{}),
-		status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
-	j.status.Unchanged = m.State != admission.UpstreamLoading
+	j := &job{Importer: im, master: m, done: make(chan struct{}), status: Status{Source: Source{Address: m.Address()}}}
 	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
 	if m.URL == "" {
 		j.upload = &upload{ctx: j.ctx, chunks: make(chan []byte)}
 	}
+	j.machine = phases.New(phases.Options{
+		FromFiles: j.upload != nil, MayScan: m.MayScan, HasCopy: m.Synced && !m.IsLoading(),
+	})
 	return j
 }
 
-// stop cancels the job and returns once it can make no more changes.
+func (j *job) hasExited() bool {
+	select {
+	case <-j.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// send passes an event to the driver, unless the job has exited. It does not block.
+func (j *job) send(deliver func(phases.View) phases.Step) {
+	if !j.hasExited() {
+		j.System.Root.Send(j.pid.Load(), event{j, deliver})
+	}
+}
+
+// interrupting returns an event that interrupts the running step and then calls deliver.
+func (j *job) interrupting(deliver func(phases.View) phases.Step) func(phases.View) phases.Step {
+	return func(v phases.View) phases.Step {
+		j.cancel(phases.ErrStopped)
+		return deliver(v)
+	}
+}
+
+// stop stops the job, and returns once it can make no more changes.
 func (j *job) stop() {
-	j.cancel(errStopped)
+	j.send(j.interrupting(j.machine.Stop))
 	<-j.done
+}
+
+var errTroupeSource = errors.New("the source is a Troupe cluster, whose offsets do not show replication lag; stop " +
+	"its writers, wait until WAIT on the source counts this replica, and then run `troupe import stop`")
+
+// reserve begins a check or a switch, and returns the current attempt. On success, the caller must call release.
+func (j *job) reserve(task phases.Task) (*attempt, error) {
+	var a *attempt
+	result := make(chan error, 1)
+	j.send(func(phases.View) phases.Step {
+		a = j.attempt.Load()
+		result <- j.machine.Reserve(task)
+		return phases.NoStep
+	})
+	select {
+	case <-j.done:
+		return nil, phases.NotFollowing(j.report.Load().Phase)
+	case err := <-result:
+		if err == nil && a.isTroupe {
+			j.release()
+			return nil, errTroupeSource
+		}
+		return a, err
+	}
+}
+
+func (j *job) release() { j.send(j.machine.Release) }
+
+// closeAttempt stops the current attempt, if there is one, and frees what it holds.
+func (j *job) closeAttempt() {
+	if j.replacement != nil {
+		j.replacement.close()
+		j.replacement = nil
+	}
+	j.updateStatus(func(s *Status) { s.Verified, s.Scanned = 0, 0 })
 }
 
 func (j *job) updateStatus(change func(*Status)) {
@@ -70,88 +127,10 @@ func (j *job) updateStatus(change func(*Status)) {
 func (j *job) currentStatus() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	st := j.status
+	st, r := j.status, j.report.Load()
+	st.Phase, st.Problem, st.Unchanged, st.Source.WithoutPSYNC = r.Phase, r.Problem, r.Unchanged, r.WithoutPSYNC
 	st.Skipped = strings.TrimSpace(st.Skipped + " " + st.unowned.String())
 	return st
-}
-
-func (j *job) run() {
-	defer close(j.done)
-	run := j.followSource
-	if j.upload != nil {
-		run = j.readFiles
-	}
-	err := run()
-	if err == nil {
-		j.updateStatus(func(s *Status) { s.Phase = Done })
-		return
-	}
-	switch {
-	case j.upload != nil && j.currentStatus().Unchanged:
-		// The client has the error, and the cluster needs no attention. The context says nothing here, because the job
-		// has ended its own import, which cancels the context a little later.
-		j.Log.Warn("files were not imported", "error", err)
-	case j.ctx.Err() == nil:
-		j.Log.Error("import failed", "source", j.master.Address(), "error", err)
-	}
-	j.updateStatus(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
-}
-
-// followSource runs attempts until the job is stopped or an attempt fails with a fatalError.
-func (j *job) followSource() error {
-	u, err := ParseURL(j.master.URL)
-	if err != nil {
-		return err
-	}
-	loadedEarlier := j.master.Synced && !j.master.IsLoading()
-	j.publishLinkDown() // the link may still be marked as up from before this node restarted
-	d := newDialer(j.Network, j.Server, j.Settings, u)
-	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
-		err = j.runAttempt(d)
-		if j.ctx.Err() != nil {
-			return context.Cause(j.ctx)
-		}
-		fatal, isFatal := errors.AsType[fatalError](err)
-		switch needsScan := isFatal && errors.Is(fatal.error, errNeedsPSYNC) && j.mayScan(); {
-		case needsScan && loadedEarlier:
-			err = errHistoryLost
-			j.updateStatus(func(s *Status) { s.Source.WithoutPSYNC = true })
-		case needsScan:
-			j.Log.Info("the source refuses PSYNC; importing with SCAN and DUMP", "source", j.master.Address())
-			j.withoutPSYNC, isFatal = true, false
-			j.updateStatus(func(s *Status) { s.Phase = Connecting })
-		default:
-			j.recordInterruption(err)
-		}
-		j.publishLinkDown()
-		if isFatal {
-			return err
-		}
-		if err := sleep(j.ctx, pause); err != nil {
-			return err
-		}
-	}
-}
-
-// mayScan reports whether the job may continue without PSYNC. A Troupe source is excluded, because it supports no
-// check.
-func (j *job) mayScan() bool { return j.master.MayScan && j.currentStatus().Source.Product != "Troupe" }
-
-// publishLinkDown notifies all nodes that the link is down. If that fails, it is retried after the next attempt.
-func (j *job) publishLinkDown() {
-	if m := j.current(); m != nil && m.State == admission.UpstreamUp {
-		_ = j.publish(j.ctx, admission.UpstreamDown)
-	}
-}
-
-// recordInterruption records why the job is reconnecting.
-func (j *job) recordInterruption(err error) {
-	j.updateStatus(func(s *Status) {
-		if s.Problem != err.Error() {
-			j.Log.Warn("import interrupted", "source", s.Source.Address, "error", err)
-		}
-		s.Phase, s.Problem, s.Verified, s.Scanned = Connecting, err.Error(), 0, 0
-	})
 }
 
 // publish announces the link's state to all nodes through the catalog. It fails if the cluster has stopped or replaced
@@ -171,7 +150,7 @@ func (j *job) end(loaded bool) error {
 	// The job's own context is cancelled when the record changes.
 	return j.changeRecord(j.Importer.ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
 		if !loaded && r.Upstream.IsLoading() {
-			return r, errIncomplete
+			return r, phases.ErrIncomplete
 		}
 		return r.With(nil), nil
 	})
@@ -184,7 +163,7 @@ func (j *job) changeRecord(ctx context.Context, change func(upstreamstate.Record
 	}
 	return j.State.Update(ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
 		if !r.Has(j.master.ID) {
-			return r, errStopped
+			return r, phases.ErrStopped
 		}
 		return change(r)
 	})
@@ -196,7 +175,7 @@ func (j *job) awaitActive(ctx context.Context) error {
 		return err
 	}
 	if !j.State.Load().Has(j.master.ID) {
-		return errStopped
+		return phases.ErrStopped
 	}
 	return context.Cause(ctx)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -46,7 +47,11 @@ type masterLink struct {
 	offset atomic.Int64 // the offset up to which the stream has been applied
 	limit  atomic.Int64 // the link applies nothing beyond this offset; noLimit unless a check is pausing it
 	lag    atomic.Int64 // in bytes
-	up     bool         // guarded by attempt.mu
+}
+
+// reportState tells the driver that the link is up if err is nil, and otherwise why it is reconnecting.
+func (l *masterLink) reportState(err error) {
+	l.job.send(func(v phases.View) phases.Step { return l.job.machine.LinkChanged(v, l.index, err) })
 }
 
 // receive requests a snapshot from the master, and stages and verifies it.
@@ -147,10 +152,8 @@ func (l *masterLink) run() (err error) {
 // resume reconnects until the master responds, and requests a partial resync. It returns errBacklogLost if the master
 // offers only a full sync. cause is the error that ended the previous connection.
 func (l *masterLink) resume(cause error) (*sourceConn, error) {
-	if err := l.setLinkState(l, cause); err != nil {
-		return nil, err
-	}
-	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
+	l.reportState(cause)
+	for pause := phases.MinRetryDelay; ; pause = min(2*pause, phases.MaxRetryDelay) {
 		s, pos, full, err := l.dialer.psync(l.ctx, l.addr, position{l.id.Load().(string), l.offset.Load()})
 		if full {
 			s.close()
@@ -164,7 +167,7 @@ func (l *masterLink) resume(cause error) (*sourceConn, error) {
 		if errors.As(err, &fatalError{}) {
 			return nil, err
 		}
-		l.job.updateStatus(func(s *Status) { s.Problem = err.Error() })
+		l.reportState(err)
 		if err := cmp.Or(l.checkReplaced(), sleep(l.ctx, pause)); err != nil {
 			return nil, err
 		}
@@ -178,9 +181,7 @@ func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 		for ack() == nil && sleep(l.ctx, ackInterval) == nil {
 		}
 	}()
-	if err := l.setLinkState(l, nil); err != nil {
-		return err
-	}
+	l.reportState(nil)
 	ackRequested := false
 	filter := func(args [][]byte) (bool, error) {
 		l.job.failover.observe(args)

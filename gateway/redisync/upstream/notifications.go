@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -131,9 +132,9 @@ func (s *scanner) startListening() error {
 		return err
 	}
 	go func() {
-		for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
+		for pause := phases.MinRetryDelay; ; pause = min(2*pause, phases.MaxRetryDelay) {
 			if err == nil {
-				pause, err = minRetryDelay, s.listen(conn)
+				pause, err = phases.MinRetryDelay, s.listen(conn)
 				s.changes.update(func(n *notificationState) { n.problem, n.lost = err, true })
 				s.job.updateStatus(s.describeNotifications)
 				if s.ctx.Err() == nil {

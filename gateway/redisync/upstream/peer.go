@@ -7,7 +7,9 @@ import (
 	"fmt"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 // topic is the peer topic for import requests. A request is the name of an operation, and a response is JSON.
@@ -33,7 +35,7 @@ var errNoImport = errors.New("no import is in progress; see `troupe import --hel
 func (im *Importer) callJobNode(op string) (Status, error) {
 	switch m := im.current(); {
 	case m == nil && op == opStatus:
-		return Status{Phase: None}, nil
+		return Status{Phase: phases.None}, nil
 	case m == nil:
 		return Status{}, errNoImport
 	case m.Node == im.Server.Topology.Load().Self:
@@ -96,13 +98,12 @@ func (im *Importer) handleRequest(op string) (Status, error) {
 
 // currentJob returns this node's job. If the job has been assigned but not yet created, currentJob waits for it.
 func (im *Importer) currentJob() (j *job, err error) {
-	isLocal := false
-	err = waitUntil(im.ctx, func() bool {
-		m := im.current()
-		j, isLocal = im.job.Load(), m != nil && m.Node == im.Server.Topology.Load().Self
-		return !isLocal || j != nil && j.master.ID == m.ID
+	var assigned *admission.Upstream
+	err = im.reconciled.Await(im.ctx, func() bool {
+		j, assigned = im.job.Load(), im.assigned()
+		return assigned == nil || j != nil && j.master.ID == assigned.ID
 	})
-	if !isLocal {
+	if assigned == nil {
 		return nil, errNoImport
 	}
 	return j, err

@@ -14,16 +14,108 @@ import (
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/backup/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/node/admission"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// The cluster's data is replaced in three steps. First, the job receives the new data into temporary files and decodes
-// all of it, without changing the cluster. Second, it takes a snapshot of the existing data. Third, it empties the
-// cluster and loads the new data. If loading fails, for example because a node reaches maxmemory, the job restores
-// the snapshot.
+// dataSource delivers the data of one attempt.
+type dataSource interface {
+	// receive copies all of the data to temporary files and decodes it, without changing the cluster.
+	receive() ([]*stagedData, error)
+	// load adds the received data to the empty cluster.
+	load() error
+	// close frees what the source holds. The attempt's context must be done.
+	close()
+}
+
+// replacement carries out the steps with which one attempt replaces the cluster's data. Package phases decides their
+// order.
+type replacement struct {
+	job      *job
+	ctx      context.Context // cancelled when the attempt ends
+	cancel   context.CancelCauseFunc
+	source   dataSource
+	previous *snapshot.Snapshot // the existing data, for as long as a rollback may need it
+}
+
+func newReplacement(j *job) *replacement {
+	r := &replacement{job: j}
+	r.ctx, r.cancel = context.WithCancelCause(j.ctx)
+	if j.upload != nil {
+		r.source = &uploadSource{job: j}
+	} else {
+		r.source = &attempt{job: j, ctx: r.ctx, cancel: r.cancel}
+	}
+	return r
+}
+
+func (r *replacement) receive() error {
+	parts, err := r.source.receive()
+	if err != nil {
+		return err
+	}
+	return r.job.checkStaged(parts)
+}
+
+func (r *replacement) preserve() (err error) {
+	j := r.job
+	// Clients cannot write by now, so this point undoes the import without any loss.
+	if err := j.Backups.TakePoint(r.ctx); err != nil {
+		j.Log.Warn("the newest writes that the import replaces are in no restore point", "error", err)
+	}
+	j.updateStatus(func(s *Status) { s.UndoPoint = j.Backups.RestorePoint() })
+	if r.previous, err = j.Snapshots.Take(r.ctx); err != nil {
+		return fmt.Errorf("cannot take a snapshot of the existing data before replacing it: %w", err)
+	}
+	return nil
+}
+
+// load deletes all keys and function libraries, and then loads the received ones.
+func (r *replacement) load() error {
+	j := r.job
+	j.updateStatus(func(s *Status) {
+		*s = Status{
+			Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped, UndoPoint: s.UndoPoint,
+		}
+	})
+	if err := j.flushAll(nil); err != nil {
+		return err
+	}
+	if err := r.source.load(); err != nil {
+		return err
+	}
+	if err := j.confirmKeyCount(); err != nil {
+		return err
+	}
+	r.dropPrevious()
+	return nil
+}
+
+func (r *replacement) rollBack() error {
+	j := r.job
+	if err := j.restore(r.previous); err != nil {
+		j.Log.Error("import failed and the previous data could not be restored", "error", err)
+		return err
+	}
+	j.Log.Warn("import failed; previous data restored", "source", j.master.Address())
+	return nil
+}
+
+func (r *replacement) close() {
+	r.cancel(phases.ErrStopped)
+	r.source.close()
+	r.dropPrevious()
+}
+
+func (r *replacement) dropPrevious() {
+	if r.previous != nil {
+		r.previous.Close()
+		r.previous = nil
+	}
+}
 
 // stagedData is replacement data in a temporary file.
 type stagedData struct {
@@ -83,41 +175,6 @@ func (s *stagedData) verify(origin string, in io.Reader, skip skipFunc) (*rdb.Su
 	return sum, nil
 }
 
-// replaceData deletes all keys and function libraries, and then calls loadData to load the verified parts. If that
-// fails, it restores the previous data, and the error says so if that fails too. Nothing is restored if an earlier
-// attempt had already left the data incomplete.
-func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData func() error) error {
-	if err := j.checkStaged(parts); err != nil {
-		return err
-	}
-	if m := j.current(); m != nil && m.State == admission.UpstreamLoading {
-		// An earlier attempt was interrupted, so the current data is not worth keeping.
-		return j.flushAndLoad(ctx, loadData)
-	}
-	// Clients cannot write by now, so this point undoes the import without any loss.
-	if err := j.Backups.TakePoint(ctx); err != nil {
-		j.Log.Warn("the newest writes that the import replaces are in no restore point", "error", err)
-	}
-	j.updateStatus(func(s *Status) { s.UndoPoint = j.Backups.RestorePoint() })
-	previous, err := j.Snapshots.Take(ctx)
-	if err != nil {
-		return fmt.Errorf("cannot take a snapshot of the existing data before replacing it: %w", err)
-	}
-	defer previous.Close()
-	unchanged := j.currentStatus().Unchanged
-	if err = j.flushAndLoad(ctx, loadData); err == nil {
-		return nil
-	}
-	if restoreErr := j.rollBack(previous); restoreErr != nil {
-		j.Log.Error("import failed and the previous data could not be restored", "error", err, "restore_error",
-			restoreErr)
-		return fmt.Errorf("%w; the previous data could not be restored: %v", err, restoreErr)
-	}
-	j.Log.Warn("import failed; previous data restored", "source", j.master.Address(), "error", err)
-	j.updateStatus(func(s *Status) { s.Unchanged = unchanged })
-	return err
-}
-
 // checkStaged rejects data that cannot fit on this node, and reports what will be skipped.
 func (j *job) checkStaged(parts []*stagedData) error {
 	var keys int
@@ -140,25 +197,6 @@ func (j *job) checkStaged(parts []*stagedData) error {
 	}
 	j.Log.Info("import data verified", "source", j.master.Address(), "keys", keys)
 	return nil
-}
-
-func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
-	if err := j.publish(ctx, admission.UpstreamLoading); err != nil {
-		return err
-	}
-	j.updateStatus(func(s *Status) {
-		*s = Status{
-			Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped,
-			UndoPoint: s.UndoPoint,
-		}
-	})
-	if err := j.flushAll(nil); err != nil {
-		return err
-	}
-	if err := loadData(); err != nil {
-		return err
-	}
-	return j.confirmKeyCount()
 }
 
 // confirmKeyCount fails unless the cluster holds as many keys as were loaded. The cluster holds fewer if the source
@@ -203,20 +241,18 @@ func (j *job) flushAll(libraries []string) error {
 	return cmp.Or(a.do("FLUSHALL", []byte("SYNC")), a.setLibraries(libraries))
 }
 
-// rollBack restores the cluster's previous data. It uses the node's context, because it must also run after the job has
+// restore restores the cluster's previous data. It uses the node's context, because it must also run after the job has
 // been stopped.
-func (j *job) rollBack(previous *snapshot.Snapshot) error {
+func (j *job) restore(previous *snapshot.Snapshot) error {
 	ctx := j.Importer.ctx
+	// The state is already loading. Publishing it again proves that the import has not ended, so no client is writing.
 	if err := j.publish(ctx, admission.UpstreamLoading); err != nil {
 		return err
 	}
 	if err := j.flushAll(previous.Libraries); err != nil {
 		return err
 	}
-	if err := j.loadSnapshot(ctx, previous); err != nil {
-		return err
-	}
-	return j.publish(ctx, admission.UpstreamDown)
+	return j.loadSnapshot(ctx, previous)
 }
 
 // loadSnapshot is loadKeys for a snapshot that was taken of this cluster. It skips the maxmemory check, because the

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -291,7 +292,7 @@ func (s *scanner) dump(conn *checkConn, keys []string, store func([]dumpedKey) e
 // run copies the keys that change, reconnecting as needed, until the attempt ends.
 func (s *scanner) run() error {
 	s.staged.close()
-	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
+	for pause := phases.MinRetryDelay; ; pause = min(2*pause, phases.MaxRetryDelay) {
 		err := fatalIfRefused(s.connectAndFollow())
 		if errors.As(err, &fatalError{}) {
 			return err
@@ -310,18 +311,14 @@ func (s *scanner) connectAndFollow() error {
 	if err == nil {
 		err = s.checkMaster(conn)
 	}
-	if err != nil {
-		s.job.updateStatus(func(st *Status) { st.Problem = err.Error() })
-		return err
+	if err == nil {
+		s.reportState(nil)
+		err = s.follow(conn)
 	}
-	if err := s.setLinkState(s.masterLink, nil); err != nil {
-		return err
+	if s.ctx.Err() == nil {
+		s.reportState(err)
 	}
-	err = s.follow(conn)
-	if s.ctx.Err() != nil {
-		return err
-	}
-	return cmp.Or(s.setLinkState(s.masterLink, err), err)
+	return err
 }
 
 // follow copies the keys that change, in rounds, until an error occurs.

@@ -172,7 +172,7 @@ func (a *attempt) switchAfterComparison(ctx context.Context) error {
 	}
 	a.job.Log.Info("import switch complete", "source", a.Address)
 	a.job.updateStatus(func(s *Status) {
-		s.Phase, s.Problem, s.Notifications = Done, "", ""
+		s.Notifications = ""
 		s.Note = "The source still accepts writes, and they no longer reach the cluster. Make sure that no client " +
 			"connects to it again, for example by changing its password."
 	})

@@ -12,8 +12,6 @@ import (
 var (
 	errNotMaster = errors.New("without PSYNC, import from the master, which managed services call the primary " +
 		"endpoint")
-	errHistoryLost = fatalError{errors.New("the importing node has restarted, and without PSYNC it cannot tell " +
-		"whether the source still has its data. The cluster keeps its copy, which importing again would replace")}
 )
 
 // masterIdentity identifies the server that last had the data of one master. It outlives attempts.

@@ -7,31 +7,20 @@ import (
 
 	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/node/stats"
-)
-
-// Phase is the stage that an import has reached.
-type Phase string
-
-const (
-	None       Phase = "none"       // no import is in progress
-	Connecting Phase = "connecting" // also while waiting for the snapshot, or reconnecting
-	Copying    Phase = "copying"
-	Following  Phase = "following"
-	Failed     Phase = "failed" // final; the job does not retry
-	Done       Phase = "done"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 // Status is the reply to TROUPE IMPORT. Its JSON field names are a stable interface.
 type Status struct {
-	Phase    Phase  `json:"phase"`
-	Source   Source `json:"source"`
-	Problem  string `json:"problem,omitempty"` // why the import failed or is reconnecting
-	Keys     int64  `json:"keys"`              // keys loaded from snapshots so far
-	Applied  int64  `json:"applied"`           // commands applied after the snapshots; without PSYNC, keys
-	LagBytes int64  `json:"lag_bytes"`         // replication lag, measured within the last second
-	Syncs    int    `json:"syncs"`             // number of full syncs
-	Resumes  int    `json:"resumes"`           // number of partial resyncs
-	Check    *Check `json:"check,omitempty"`   // the most recent check
+	Phase    phases.Phase `json:"phase"`
+	Source   Source       `json:"source"`
+	Problem  string       `json:"problem,omitempty"` // why the import failed or is reconnecting
+	Keys     int64        `json:"keys"`              // keys loaded from snapshots so far
+	Applied  int64        `json:"applied"`           // commands applied after the snapshots; without PSYNC, keys
+	LagBytes int64        `json:"lag_bytes"`         // replication lag, measured within the last second
+	Syncs    int          `json:"syncs"`             // number of full syncs
+	Resumes  int          `json:"resumes"`           // number of partial resyncs
+	Check    *Check       `json:"check,omitempty"`   // the most recent check
 	// CheckSeconds is the duration of the most recent check that has read all keys.
 	CheckSeconds float64 `json:"check_seconds,omitempty"`
 	// Scanned is the number of keys read with DUMP so far, before they are verified.
@@ -114,7 +103,7 @@ func (im *Importer) Stats() *stats.Import {
 	}
 	st := j.currentStatus()
 	report.Local, report.Problem, report.WithoutPSYNC = true, cmp.Or(st.Problem, st.Conflict), st.Source.WithoutPSYNC
-	if st.Phase == Failed {
+	if st.Phase == phases.Failed {
 		report.Problem = "the import failed; run `troupe import status` for details" // the details may name a key
 	}
 	if c := st.Check; c != nil {
@@ -123,7 +112,7 @@ func (im *Importer) Stats() *stats.Import {
 			report.Problem = fmt.Sprintf("a check found %d differing keys", c.Differences)
 		}
 	}
-	if st.Phase == Copying && st.Source.Keys > 0 {
+	if st.Phase == phases.Copying && st.Source.Keys > 0 {
 		report.FullSync = &stats.Job{Name: "Import from " + report.Source, Reason: "Requested by an operator",
 			Unit: "keys",
 			Done: st.Keys, Left: max(st.Source.Keys-st.Keys, 0)}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 const (
@@ -44,11 +46,11 @@ type sourceMaster struct {
 
 // switchWrites moves writes from the source to the cluster.
 func (j *job) switchWrites() error {
-	a, err := j.reserve()
+	a, err := j.reserve(phases.Switch)
 	if err != nil {
 		return err
 	}
-	defer j.busy.Unlock()
+	defer j.release()
 	if c := j.currentStatus().Check; c != nil && c.Differences > 0 {
 		return errors.New("the last check found differing keys; run the import again")
 	}
@@ -68,10 +70,11 @@ func (j *job) switchWrites() error {
 
 // makeWritable ends the import once the cluster has all of the source's data.
 func (j *job) makeWritable() error {
-	j.stop()
-	if err := j.end(true); err != nil {
+	j.send(j.interrupting(j.machine.Switched))
+	<-j.done
+	if r := j.report.Load(); r.Phase != phases.Done {
 		return fmt.Errorf("the cluster has all the data, but is still read-only; run `troupe import stop` to make it "+
-			"writable: %w", err)
+			"writable: %s", r.Problem)
 	}
 	return nil
 }
@@ -113,7 +116,7 @@ func (a *attempt) switchAfterPause(ctx context.Context) error {
 	note += masters.shutdownAdvice()
 	j.Log.Info("import switch complete", "source", a.Address, "pause", pause)
 	j.updateStatus(func(s *Status) {
-		s.Phase, s.Problem, s.LagBytes, s.PauseMillis, s.Note = Done, "", 0, float64(pause.Microseconds())/1000, note
+		s.LagBytes, s.PauseMillis, s.Note = 0, float64(pause.Microseconds())/1000, note
 	})
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 // importPollInterval is how often the progress of an import is polled.
@@ -160,7 +161,7 @@ func (r *importRun) await(describe func(*upstream.Status) string) (upstream.Stat
 		if err != nil {
 			return st, err
 		}
-		if st.Phase == upstream.Failed || st.Phase == upstream.None {
+		if st.Phase == phases.Failed || st.Phase == phases.None {
 			return st, errors.New(describeImport(&st))
 		}
 		line := describe(&st)
@@ -221,15 +222,15 @@ func (r *importRun) fromServer(source string, confirm func() error) error {
 	copyStart := r.began
 	st, err = r.await(func(st *upstream.Status) string {
 		switch st.Phase {
-		case upstream.Following:
+		case phases.Following:
 			return ""
-		case upstream.Copying:
+		case phases.Copying:
 			return describeImport(st) + timeLeft(copyStart, st.Keys, st.Source.Keys)
 		}
 		copyStart = time.Now()
 		return describeImport(st)
 	})
-	if st.Phase == upstream.Failed && st.Unchanged {
+	if st.Phase == phases.Failed && st.Unchanged {
 		r.printWarnings(&st)
 		if _, stopErr := r.call("STOP"); stopErr == nil {
 			return fmt.Errorf("nothing was imported from %s: %s\nThe cluster's data is unchanged, and it "+
@@ -289,31 +290,31 @@ func timeLeft(began time.Time, done, total int64) string {
 func describeImport(st *upstream.Status) string {
 	from := st.Source.Address
 	switch {
-	case st.Phase == upstream.None:
+	case st.Phase == phases.None:
 		return "No import is in progress."
-	case st.Phase == upstream.Failed && from == upstream.FilesSource:
+	case st.Phase == phases.Failed && from == upstream.FilesSource:
 		return "the import from files failed: " + st.Problem
-	case st.Phase == upstream.Failed && st.Source.WithoutPSYNC:
+	case st.Phase == phases.Failed && st.Source.WithoutPSYNC:
 		return fmt.Sprintf("the import from %s failed: %s\nMake the cluster writable with `troupe import stop`, or "+
 			"import again", from, st.Problem)
-	case st.Phase == upstream.Failed:
+	case st.Phase == phases.Failed:
 		return fmt.Sprintf("the import from %s failed: %s\nIf a replicated command failed, the cluster may contain "+
 			"part of its transaction or later writes.\nRestart the import, or make the cluster writable with `troupe "+
 			"import stop`",
 			from, st.Problem)
-	case st.Phase == upstream.Connecting && st.Verified > 0:
+	case st.Phase == phases.Connecting && st.Verified > 0:
 		return fmt.Sprintf("Receiving and verifying the snapshot from %s: %s keys.", from, cli.FormatCount(st.Verified))
-	case st.Phase == upstream.Connecting && st.Scanned > 0:
+	case st.Phase == phases.Connecting && st.Scanned > 0:
 		return fmt.Sprintf("Reading %s with SCAN and DUMP: %s of %s keys.",
 			from, cli.FormatCount(st.Scanned), cli.FormatCount(max(st.Source.Keys, st.Scanned)))
-	case st.Phase == upstream.Connecting && st.Problem != "":
+	case st.Phase == phases.Connecting && st.Problem != "":
 		return "Retrying: " + st.Problem
-	case st.Phase == upstream.Connecting:
+	case st.Phase == phases.Connecting:
 		return "Waiting for the snapshot from " + from + "."
-	case st.Phase == upstream.Following && st.Source.WithoutPSYNC:
+	case st.Phase == phases.Following && st.Source.WithoutPSYNC:
 		return fmt.Sprintf("Following the keyspace notifications of %s: %s keys copied, and %s again after a change.",
 			from, cli.FormatCount(st.Keys), cli.FormatCount(st.Applied))
-	case st.Phase == upstream.Following:
+	case st.Phase == phases.Following:
 		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands applied.",
 			from, cli.FormatCount(st.LagBytes), cli.FormatCount(st.Keys), cli.FormatCount(st.Applied))
 	}
@@ -326,7 +327,7 @@ func (r *importRun) status() error {
 	if err != nil {
 		return err
 	}
-	if st.Phase == upstream.Failed {
+	if st.Phase == phases.Failed {
 		return errors.New(describeImport(&st))
 	}
 	r.printWarnings(&st)
@@ -334,7 +335,7 @@ func (r *importRun) status() error {
 	if st.Syncs > 1 || st.Resumes > 0 {
 		r.printf("Partial resyncs: %d. Full syncs: %d.", st.Resumes, st.Syncs)
 	}
-	if st.Phase == upstream.Following && st.Source.WithoutPSYNC {
+	if st.Phase == phases.Following && st.Source.WithoutPSYNC {
 		r.printNextWithoutPSYNC(&st)
 	}
 	return nil
@@ -478,7 +479,7 @@ func (r *importRun) switchWrites() error {
 func (r *importRun) stop() error {
 	// STATUS fails if the importing node is down, and stopping the import is the remedy for that.
 	before, err := r.call("STATUS")
-	if err == nil && before.Phase == upstream.None {
+	if err == nil && before.Phase == phases.None {
 		r.printf("%s", describeImport(&before))
 		return nil
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/node/suggest"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
 // uploadChunk is the number of file bytes sent to the node per command.
@@ -83,7 +84,7 @@ func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 		}
 		// At the end of the input, the chunk is empty. That marks the end of the upload, and repeating it polls the
 		// node until the files are loaded.
-		if st, err = r.call("DATA", string(chunk[:n])); err != nil || st.Phase == upstream.Done {
+		if st, err = r.call("DATA", string(chunk[:n])); err != nil || st.Phase == phases.Done {
 			return st, err
 		}
 		if sent += int64(n); n == 0 {
@@ -102,7 +103,7 @@ func (r *importRun) cancelUpload(cause error) (upstream.Status, error) {
 	switch {
 	case err != nil:
 		return st, errors.Join(cause, err)
-	case st.Phase == upstream.Failed:
+	case st.Phase == phases.Failed:
 		return st, fmt.Errorf("%w: %s", cause, st.Problem)
 	}
 	return st, nil

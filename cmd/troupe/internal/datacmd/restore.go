@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/gateway/backup/restore"
 	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/gateway/node/suggest"
-	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -227,7 +227,7 @@ var errNotEmpty = errors.New("nothing was restored, because the cluster is not e
 // runs before the long work, so that nobody has to wait for a refusal or a question.
 func (r *restoreRun) checkCluster() error {
 	// A user who may not see the status gets the node's refusal later.
-	if st, err := r.call("STATUS"); err == nil && st.Phase == upstream.Failed && !r.replace {
+	if st, err := r.call("STATUS"); err == nil && st.Phase == phases.Failed && !r.replace {
 		return errors.New(describeImport(&st))
 	}
 	if r.merge.given() {
