@@ -77,6 +77,21 @@ func TestSwitchRefusesSupersededMaster(t *testing.T) {
 	expectReply(t, node, "READONLY", "SET", "k", "1")
 }
 
+// A switch must not leave both sides refusing writes, and its advice must restore the source's own settings.
+func TestSwitchNeedsAWritableCluster(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t).Addr, startRedis(t, immediateSync...).Addr
+	mustDoAt(t, source, "CONFIG", "SET", "min-replicas-to-write", "1", "min-replicas-max-lag", "30")
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
+	mustDoAt(t, node, "CONFIG", "SET", "min-replicas-to-write", "1")
+	troupeImport(t, node, 1, "NOREPLICAS", "switch")
+	expectReply(t, source, `"30"`, "CONFIG", "GET", "min-replicas-max-lag")
+
+	mustDoAt(t, node, "CONFIG", "SET", "min-replicas-to-write", "0")
+	troupeImport(t, node, 0, "CONFIG SET min-replicas-max-lag 30 and CONFIG SET min-replicas-to-write 1 on "+source,
+		"switch")
+}
+
 func TestSwitchBlocksReplicas(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedis(t, immediateSync...).Addr

@@ -289,7 +289,7 @@ func (m *sourceMaster) blockReplicas() error {
 		}
 		var err error
 		if r.savedConfig = r.conn.fetchWriteBlockConfig(); r.savedConfig != nil {
-			err = r.conn.setWriteBlockConfig(nil)
+			err = r.conn.applyWriteBlock()
 		}
 		follows, failoverErr := m.checkReplica(r, r.conn)
 		r.blocked = r.savedConfig != nil && err == nil && follows
@@ -308,7 +308,7 @@ func (m *sourceMaster) unblockReplicas() error {
 			return err
 		}
 		defer s.close()
-		return s.setWriteBlockConfig(r.savedConfig)
+		return s.restoreConfig(r.savedConfig)
 	})
 }
 

@@ -81,6 +81,7 @@ func (r *replacement) load() error {
 			Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped, UndoPoint: s.UndoPoint,
 		}
 	})
+	losses := lossMarker(j.Server)
 	if err := j.flushAll(nil); err != nil {
 		return err
 	}
@@ -88,6 +89,9 @@ func (r *replacement) load() error {
 		return err
 	}
 	if err := j.confirmKeyCount(); err != nil {
+		if lossMarker(j.Server) != losses {
+			return errDataLost
+		}
 		return err
 	}
 	r.dropPrevious()

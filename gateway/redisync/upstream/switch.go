@@ -5,10 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
+	"github.com/troupedb/troupe/shard/command"
 )
 
 const (
@@ -54,11 +58,8 @@ func (j *job) switchWrites() error {
 	if c := j.currentStatus().Check; c != nil && c.Differences > 0 {
 		return errors.New("the last check found differing keys; run the import again")
 	}
-	for shard := range j.Server.Shards.Len() {
-		if !j.Server.Admission.HasHeadroom(shard) {
-			return errors.New("a node has reached maxmemory or is out of disk space, so it would evict keys or " +
-				"refuse writes right after the switch; raise maxmemory or free some space, and switch again")
-		}
+	if err := j.checkAcceptsWrites(); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithCancel(j.Importer.ctx)
 	defer cancel() // closes the connections
@@ -66,6 +67,26 @@ func (j *job) switchWrites() error {
 		return a.switchAfterComparison(ctx)
 	}
 	return a.switchAfterPause(ctx)
+}
+
+// checkAcceptsWrites returns an error if the cluster could not take over the source's writes.
+func (j *job) checkAcceptsWrites() error {
+	controller := j.Server.Admission
+	for shard := range j.Server.Shards.Len() {
+		if !controller.HasHeadroom(shard) {
+			return errors.New("a node has reached maxmemory, so it would evict keys or refuse writes right after the " +
+				"switch; raise maxmemory and switch again")
+		}
+	}
+	refusal := controller.CheckForwarded(command.Write)
+	if len(controller.Limits().FullDisks) > 0 {
+		refusal = admission.ErrDiskFull
+	}
+	if refusal != "" {
+		return fmt.Errorf("the cluster would refuse writes right after the switch (%v); see `troupe cluster status`",
+			refusal)
+	}
+	return nil
 }
 
 // makeWritable ends the import once the cluster has all of the source's data.
@@ -104,16 +125,12 @@ func (a *attempt) switchAfterPause(ctx context.Context) error {
 		return fmt.Errorf("the source refuses writes, and %w", err)
 	}
 	pause := time.Since(began)
-	note := "The source keeps its keys and refuses writes. To undo that, run CONFIG SET min-replicas-to-write 0 on it."
 	for i := range masters {
-		if m := &masters[i]; m.savedConfig == nil {
-			note = "The source keeps its keys and pauses writes for a day. To undo that, run CLIENT UNPAUSE on it. " +
-				"If you make it a replica, it applies no changes until you do."
-		} else if m.paused {
+		if m := &masters[i]; m.savedConfig != nil && m.paused {
 			_, _ = m.do("CLIENT", "UNPAUSE") // if this fails, the pause expires anyway
 		}
 	}
-	note += masters.shutdownAdvice()
+	note := masters.undoAdvice() + masters.shutdownAdvice()
 	j.Log.Info("import switch complete", "source", a.Address, "pause", pause)
 	j.updateStatus(func(s *Status) {
 		s.LagBytes, s.PauseMillis, s.Note = 0, float64(pause.Microseconds())/1000, note
@@ -122,6 +139,30 @@ func (a *attempt) switchAfterPause(ctx context.Context) error {
 }
 
 type sourceMasters []sourceMaster
+
+// undoAdvice says how the source can be made writable again after a switch.
+func (masters sourceMasters) undoAdvice() string {
+	if slices.ContainsFunc(masters, func(m sourceMaster) bool { return m.savedConfig == nil }) {
+		return "The source keeps its keys and pauses writes for a day. To undo that, run CLIENT UNPAUSE on it. " +
+			"If you make it a replica, it applies no changes until you do."
+	}
+	var steps []string
+	for _, m := range masters {
+		var commands []string
+		for i, setting := range writeBlockConfig {
+			if m.savedConfig[i] != setting[1] {
+				commands = append(commands, "CONFIG SET "+setting[0]+" "+m.savedConfig[i])
+			}
+		}
+		if len(commands) > 0 {
+			steps = append(steps, strings.Join(commands, " and ")+" on "+m.addr+" and its replicas")
+		}
+	}
+	if len(steps) == 0 {
+		return "The source keeps its keys and refuses writes, as it did before the switch."
+	}
+	return "The source keeps its keys and refuses writes. To undo that, run " + strings.Join(steps, "; ") + "."
+}
 
 // each calls f for all masters concurrently.
 func (masters sourceMasters) each(f func(*sourceMaster) error) error { return concurrently(masters, f) }
@@ -195,14 +236,20 @@ func (s *sourceConn) fetchWriteBlockConfig() (values []string) {
 	return values
 }
 
-// setWriteBlockConfig restores the values that fetchWriteBlockConfig returned. If values is nil, it makes the server
-// refuse writes instead.
-func (s *sourceConn) setWriteBlockConfig(values []string) error {
-	for i, setting := range writeBlockConfig {
-		if values != nil {
-			setting[1] = values[i]
-		}
+// applyWriteBlock makes the server refuse writes.
+func (s *sourceConn) applyWriteBlock() error {
+	for _, setting := range writeBlockConfig {
 		if _, err := s.do("CONFIG", "SET", setting[0], setting[1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoreConfig restores the values that fetchWriteBlockConfig returned.
+func (s *sourceConn) restoreConfig(values []string) error {
+	for i, setting := range writeBlockConfig {
+		if _, err := s.do("CONFIG", "SET", setting[0], values[i]); err != nil {
 			return err
 		}
 	}
@@ -233,8 +280,8 @@ func (m *sourceMaster) catchUp() error {
 // relies on blockWrites alone.
 func (m *sourceMaster) pause() error {
 	_, err := m.do("CLIENT", "PAUSE", shortPause, "WRITE")
-	m.paused = err == nil
-	if !isErrorReply(err) {
+	m.paused = !isErrorReply(err) // If the reply is lost, the pause may be in effect.
+	if m.paused {
 		return err
 	}
 	if m.savedConfig == nil {
@@ -247,7 +294,7 @@ func (m *sourceMaster) pause() error {
 // blockWrites makes the master refuse writes or, if it does not allow CONFIG SET, pause them for a day.
 func (m *sourceMaster) blockWrites() error {
 	if m.savedConfig != nil {
-		return m.setWriteBlockConfig(nil)
+		return m.applyWriteBlock()
 	}
 	_, err := m.do("CLIENT", "PAUSE", longPause, "WRITE")
 	return err
@@ -262,7 +309,7 @@ func (m *sourceMaster) unblockWrites() error {
 	}
 	defer s.close()
 	if m.savedConfig != nil {
-		err = s.setWriteBlockConfig(m.savedConfig)
+		err = s.restoreConfig(m.savedConfig)
 	}
 	if m.paused && err == nil {
 		_, err = s.do("CLIENT", "UNPAUSE")
