@@ -94,12 +94,12 @@ func (h *Hub) unsubscribeHandler(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		h.flushEvents()
 		sub := h.subscriber(s)
-		names := h.subscriptions(s, k)
-		if len(r.Args) > 1 {
-			names = names[:0]
-			for _, name := range r.Args[1:] {
-				names = append(names, string(name))
-			}
+		var names []string
+		for _, name := range r.Args[1:] {
+			names = append(names, string(name))
+		}
+		if names == nil {
+			names = h.subscriptions(s, k)
 		}
 		for _, name := range names {
 			h.unsubscribe(s, k, name)
