@@ -145,4 +145,13 @@ func TestRehearsalSkipsUnavailableKeys(t *testing.T) {
 	if got := n.runCoordinated(2, evalArgs(either, "0")).reply; !strings.HasPrefix(got, "-CLUSTERDOWN") {
 		t.Errorf("got %s although the script needs the key", got)
 	}
+
+	// The names in a list are read ahead, although this script needs only the first.
+	n.do("RPUSH {a}names a b " + strings.Repeat("x", 64))
+	n.do("SET a 1")
+	const first = "local names = redis.call('LRANGE', KEYS[1], 0, -1) " +
+		"return redis.call('GET', names[1]) or redis.call('GET', names[2])"
+	if got := n.runCoordinated(3, evalArgs(first, "1", "{a}names")).reply; got != "$1 1" {
+		t.Errorf("with readahead: got %s", got)
+	}
 }

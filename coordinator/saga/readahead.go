@@ -31,7 +31,7 @@ type readahead struct {
 func (r *run) noteReply(cmd *command.Info, reply []byte) {
 	r.rehearsal.midCommand = false
 	if r.useWorkspace && cmd.Flags&command.ReadOnly != 0 && len(reply) >= minHintBytes && len(reply) <= maxHintBytes &&
-		reply[0] == '*' {
+		(reply[0] == '*' || reply[0] == '~') {
 		r.readahead = readahead{reply: slices.Clone(reply), window: minReadahead}
 	}
 }

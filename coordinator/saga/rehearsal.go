@@ -24,9 +24,10 @@ const (
 	// maxRepeatedRounds is how many rounds a program may have taken before a rehearsal, which makes it repeat them.
 	maxRepeatedRounds = 4
 
-	// The real run may not read all keys that a rehearsal has asked for, so the call must not depend on them. If their
-	// fetch fails, or waits for locks during maxSpeculativeTicks, the call is retried. It then fetches cautionFactor
-	// keys as it reads them before it rehearses, and cautionFactor times as many after each further such retry.
+	// The real run may not read all keys that a rehearsal or the readahead has asked for, so the call must not depend
+	// on them. If their fetch fails, or waits for locks during maxSpeculativeTicks, the call is retried. It then
+	// fetches cautionFactor keys as it reads them before it rehearses or reads ahead, and cautionFactor times as many
+	// after each further such retry.
 	maxSpeculativeTicks = 2
 	cautionFactor       = 8
 )
@@ -38,8 +39,8 @@ type rehearsal struct {
 	remaining int  // how many more may begin; 0 once the run has had an effect outside its workspace
 	rounds    int  // the rounds since the program last started
 	fetches   int  // how many of them have fetched keys, and need not be repeated
-	caution   int  // how many more fetches must precede a rehearsal
-	// speculative is set while the keys that a rehearsal has asked for are being fetched, unless there is only one.
+	caution   int  // how many more fetches must precede a rehearsal or any readahead
+	// speculative is set while keys are being fetched that the real run may not read.
 	speculative bool
 	waitedTicks int // in speculative fetches
 	// midCommand is set if the script's current command has taken a round. The rest of that command must not be

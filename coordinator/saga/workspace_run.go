@@ -101,7 +101,8 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 			names = append(names, bytes.Clone(name))
 		}
 	}
-	if len(steps) == 1 {
+	needed := len(names)
+	if len(steps) == 1 && r.rehearsal.caution <= 0 {
 		names = append(names, r.readahead.predict(names[0], r.workspace)...)
 	}
 	if r.memory.isFull() {
@@ -111,7 +112,9 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 	for _, name := range names {
 		r.memory.want(name)
 	}
+	r.rehearsal.speculative = len(names) > needed
 	r.fetchWantedKeys()
+	r.rehearsal.speculative = false
 	r.copyFetchedKeys()
 	r.rehearsal.fetches++
 	r.rehearsal.caution--
