@@ -1,7 +1,7 @@
 package topology
 
-// StoreCondition says how much a store, which is one member's data directory, still has of what the member has
-// acknowledged. The values are ordered from best to worst, so max returns the worse of two conditions.
+// StoreCondition says how many of a member's acknowledged writes survive in its store, which is its data directory. The
+// values are ordered from best to worst, so max returns the worse of two conditions.
 type StoreCondition uint8
 
 // The conditions of a store.

@@ -169,7 +169,7 @@ func (t *Tx) retainedLimit() int {
 	return 0
 }
 
-// scriptMemoryLimit returns how many bytes a script may use. Garbage can take as much again, so a script gets half of
+// scriptMemoryLimit returns how many bytes a script may use. Garbage can double that, so a script gets half of
 // what the node allows its calls, but no less than their smallest allowance.
 func (t *Tx) scriptMemoryLimit() int {
 	memory := t.env.Shards.Memory

@@ -46,7 +46,7 @@ type rehearsal struct {
 	// midCommand is set if the script's current command has taken a round. The rest of that command must not be
 	// rehearsed, because it relies on what it has seen on the shards.
 	midCommand bool
-	// time is the call's time as of the last round. A time that no round has carried can be chosen again, after all
+	// time is the call's time as of the last round. Until it has been sent to a shard, it can be chosen again after all
 	// keys have been locked.
 	time   callTime
 	killed bool // SCRIPT KILL has ended a rehearsal, and must end the real run too.
@@ -130,7 +130,7 @@ func (t *Tx) discardScript() {
 	req.MaxSteps, req.OutOfSteps, req.DiscardLog = inlineSteps, tooLong, true
 }
 
-// isMissing reports whether the script needs the reply to a step, whose key it has not asked to fetch yet.
+// isMissing reports whether the script needs the reply to a step whose key it has not asked to fetch yet.
 func (r *run) isMissing(t *Tx, s *Step) bool {
 	return !s.ReplyUnused && s.fitsWorkspace(t) && !r.memory.keys.contains(s.Args[s.Key])
 }

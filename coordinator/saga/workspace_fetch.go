@@ -129,7 +129,7 @@ func (r *run) fetch(names [][]byte) {
 	}
 }
 
-// copyFetchedKeys puts the fetched keys into the workspace, as far as it does not have them yet. Large keys are marked
+// copyFetchedKeys puts the fetched keys into the workspace, skipping those that it already has. Large keys are marked
 // as shard-only instead. So are keys that have expired by the call's time, because a shard may ignore that time.
 func (r *run) copyFetchedKeys() {
 	t, m := &r.tx, r.memory

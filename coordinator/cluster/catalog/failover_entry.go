@@ -69,7 +69,8 @@ type failover struct {
 	candidates []*Member
 }
 
-// checkFailover looks up the members that e names, or returns the reason why e would be refused whatever a seal yields.
+// checkFailover looks up the members that e names, or returns the reason why e would be refused regardless of the
+// seal's result.
 func (s *State) checkFailover(e *troupev1.CatalogFailover) (f failover, refused Refusal) {
 	f.CatalogFailover = e
 	if f.failed, refused = s.lookupRef(e.GetPrimary()); refused != Accepted {
@@ -117,8 +118,8 @@ type Seal struct {
 	Needs [][]topology.IncarnationID
 }
 
-// SealFor returns the seal that e needs, or the reason why e would be refused whatever a seal yields. That is checked
-// first, because a seal stops a running primary from committing. The members belong to s.
+// SealFor returns the seal that e needs, or the reason why e would be refused regardless of the seal's result. That is
+// checked first, because a seal stops a running primary from committing. The members belong to s.
 func (s *State) SealFor(e *troupev1.CatalogFailover) (Seal, Refusal) {
 	f, refused := s.checkFailover(e)
 	if refused != Accepted {

@@ -64,7 +64,7 @@ func (p *planner) movable() map[*node][]*shard {
 func (p *planner) balanceRound(limit int) (steps []Step) {
 	movable := p.movable()
 	var gains []choice
-	for _, n := range slices.Backward(p.leastServing) {
+	for _, n := range slices.Backward(p.byPrimaryLoad) {
 		if best := p.bestStep(n, movable); best.cost.isGain() {
 			gains = append(gains, best)
 		}
@@ -102,7 +102,7 @@ func (p *planner) bestStep(primary *node, movable map[*node][]*shard) (best choi
 			p.considerReplacing(&best, link.to, linked...)
 		}
 	}
-	for _, other := range p.leastServing[:min(len(p.leastServing), shortlistSize)] {
+	for _, other := range p.byPrimaryLoad[:min(len(p.byPrimaryLoad), shortlistSize)] {
 		p.considerExchange(&best, shards, movable[other])
 	}
 	return best

@@ -51,7 +51,7 @@ func drawCluster(t *rapid.T) *model {
 // totalCost computes the cost of a placement from scratch.
 func totalCost(c Cluster) (sum cost) {
 	p := newBalancer(c.allowingEviction(crowdedFill))
-	for _, n := range p.leastServing {
+	for _, n := range p.byPrimaryLoad {
 		sum = sum.plus(p.nodeCost(n), 1)
 	}
 	for _, s := range p.shards {
@@ -264,7 +264,7 @@ func TestOpsBalanceEnds(t *testing.T) {
 			m.Shards[i].Load = rapid.Int64Range(50, 150).Draw(t, "load") * mb
 			m.Shards[i].OpsPerSec = rapid.Int64Range(0, 1000).Draw(t, "ops per second")
 		}
-		busiest := func() int64 { return slices.MaxFunc(newBalancer(m.Cluster).leastServing, byOps).served.opsPerSec }
+		busiest := func() int64 { return slices.MaxFunc(newBalancer(m.Cluster).byPrimaryLoad, byOps).served.opsPerSec }
 		m.balance()
 		for round, before := 0, busiest(); m.run(m.BalanceOps(100)); round++ {
 			if undone := m.Balance(); len(undone) > 0 || busiest() > before || round > 100 {

@@ -23,7 +23,7 @@ func (p *planner) consider(best *choice, changes ...change) {
 // shortlist returns the emptiest of the eligible nodes that would add the fewest flaws to l.
 func (p *planner) shortlist(l layout, eligible func(*node) bool) (list []*node) {
 	unavoidable, fewest := p.unavoidableFlaws(l), missingCopy
-	for _, n := range p.leastHolding {
+	for _, n := range p.byStoredLoad {
 		added := l.flawsOf(n)
 		if added > fewest || l.has(n) || !eligible(n) {
 			continue
@@ -56,7 +56,8 @@ func (p *planner) unavoidableFlaws(l layout) int {
 }
 
 // replicaCandidates returns the nodes that are worth considering as the next replica of s in l. They are the primary's
-// links and the nodes that have a copy, and the shortlist unless the primary has to use a link and has a good one.
+// links, the nodes that have a copy, and the shortlist. If the primary is at its limit of links and one of them is
+// suitable, only the links are returned.
 func (p *planner) replicaCandidates(s *shard, l layout) (list layout) {
 	eligible := func(n *node) bool { return !l.has(n) && !list.has(n) && p.mayHold(n, s) }
 	if p.dense {
@@ -110,7 +111,7 @@ func (p *planner) primaryCandidates(s *shard, eligible func(*node) bool) (list l
 	if p.dense {
 		return p.densest(nil, func(n *node) bool { return n != s.at.primary() && eligible(n) })
 	}
-	for _, nodes := range [...][]*node{s.at.replicas(), p.leastServing, p.leastHolding} {
+	for _, nodes := range [...][]*node{s.at.replicas(), p.byPrimaryLoad, p.byStoredLoad} {
 		found := 0
 		for _, n := range nodes {
 			if found == shortlistSize {

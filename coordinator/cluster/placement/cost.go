@@ -173,7 +173,7 @@ func (p *planner) price(c change) float64 {
 	return max(fullMove*effort/(baseEffort+float64(p.copies)), noisePrice*float64(c.load))
 }
 
-func (p *planner) meanShare() float64 { return float64(p.total.weight) / float64(len(p.leastServing)) }
+func (p *planner) meanShare() float64 { return float64(p.total.weight) / float64(len(p.byPrimaryLoad)) }
 
 // evaluate returns by how much the changes would raise the cost, including their price.
 func (p *planner) evaluate(changes ...change) cost {

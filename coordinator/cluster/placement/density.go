@@ -81,7 +81,7 @@ func (c Cluster) Room() Room {
 	p := newBalancer(c)
 	target := p.hubLayout()
 	r := Room{
-		Hub: target.numbers()[0], Data: p.total.load, CanSpread: len(p.leastServing) > p.copies,
+		Hub: target.numbers()[0], Data: p.total.load, CanSpread: len(p.byPrimaryLoad) > p.copies,
 		Fits: p.canGatherOn(target),
 	}
 	for _, n := range target {

@@ -84,7 +84,7 @@ func (c Cluster) SplitTarget(index, splitAt int, childLoad int64) topology.Membe
 	s := p.shards[index]
 	best := s.at.primary()
 	best.served.add(s.child(splitAt, 2).size, -1)
-	for _, n := range slices.SortedFunc(slices.Values(p.leastServing), byNumber) {
+	for _, n := range slices.SortedFunc(slices.Values(p.byPrimaryLoad), byNumber) {
 		fewer := float64(n.served.slots)*best.share < float64(best.served.slots)*n.share
 		if p.hasRoom(n, childLoad) && (fewer || !p.hasRoom(best, childLoad)) {
 			best = n

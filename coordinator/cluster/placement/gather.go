@@ -40,7 +40,7 @@ func (l layout) equals(other layout) bool {
 
 // hubLayout returns the layout that all shards of a dense cluster should have. It is empty if no node stays.
 func (p *planner) hubLayout() (l layout) {
-	for range min(p.copies, len(p.leastServing)) {
+	for range min(p.copies, len(p.byPrimaryLoad)) {
 		l = append(l, p.densest(l, func(n *node) bool { return !l.has(n) })...)
 	}
 	return l
@@ -62,7 +62,7 @@ func (p *planner) densest(l layout, eligible func(*node) bool) (best layout) {
 		}
 		return []int64{flaws, lacksRoom, -served, -n.held.slots, -n.Capacity, int64(n.Number)}
 	}
-	for _, n := range p.leastHolding {
+	for _, n := range p.byStoredLoad {
 		if eligible(n) && (best == nil || slices.Compare(rank(n), rank(best[0])) < 0) {
 			best = layout{n}
 		}

@@ -130,11 +130,11 @@ func (m *model) settle() *model {
 func (m *model) extremes(measure func(*node) size) (least, most float64) {
 	p := newPlanner(m.Cluster, 1)
 	var total int64
-	for _, n := range p.leastServing {
+	for _, n := range p.byPrimaryLoad {
 		total += measure(n).slots
 	}
 	var fills []float64
-	for _, n := range p.leastServing {
+	for _, n := range p.byPrimaryLoad {
 		fills = append(fills, float64(measure(n).slots)/float64(total)*float64(p.total.weight)/n.share)
 	}
 	return slices.Min(fills), slices.Max(fills)
@@ -145,7 +145,7 @@ func held(n *node) size   { return n.held }
 
 // links returns the number of links of each primary.
 func (m *model) links() (counts []int) {
-	for _, n := range newPlanner(m.Cluster, 1).leastServing {
+	for _, n := range newPlanner(m.Cluster, 1).byPrimaryLoad {
 		counts = append(counts, len(n.links))
 	}
 	return counts

@@ -23,7 +23,7 @@ const (
 func (c Cluster) BalanceOps(minDiff int64) []Step {
 	p := newBalancer(c.allowingEviction(crowdedFill))
 	movable := p.movable()
-	nodes := slices.DeleteFunc(slices.Clone(p.leastServing), func(n *node) bool { return len(movable[n]) == 0 })
+	nodes := slices.DeleteFunc(slices.Clone(p.byPrimaryLoad), func(n *node) bool { return len(movable[n]) == 0 })
 	if len(nodes) < 2 {
 		return nil
 	}
@@ -49,7 +49,7 @@ func byOps(a, b *node) int { return cmp.Compare(a.served.opsPerSec, b.served.ops
 // isBalanced reports whether no step lowers the cost.
 func (p *planner) isBalanced() bool {
 	movable := p.movable()
-	for _, n := range slices.Backward(p.leastServing) {
+	for _, n := range slices.Backward(p.byPrimaryLoad) {
 		if p.bestStep(n, movable).cost.isGain() {
 			return false
 		}

@@ -127,8 +127,9 @@ type change struct {
 type planner struct {
 	shards []*shard
 	nodes  map[topology.MemberNumber]*node
-	// leastServing and leastHolding list the nodes that stay, beginning with those that are furthest below their share.
-	leastServing, leastHolding []*node
+	// byPrimaryLoad and byStoredLoad list the nodes that stay, beginning with those that are furthest below their
+	// share.
+	byPrimaryLoad, byStoredLoad []*node
 
 	total  size // of all shards, counting each once
 	copies int  // the replication factor, or the number of nodes that stay if that is lower
@@ -147,30 +148,31 @@ func newPlanner(c Cluster, maxFill float64) *planner {
 		n := &node{Member: m, leastFlaws: -1}
 		p.nodes[m.Number] = n
 		if n.stays() {
-			p.leastServing, zones[m.Zone] = append(p.leastServing, n), true
+			p.byPrimaryLoad, zones[m.Zone] = append(p.byPrimaryLoad, n), true
 		}
 	}
-	slices.SortFunc(p.leastServing, byNumber)
-	p.leastHolding, p.zones = slices.Clone(p.leastServing), len(zones)
-	p.copies = max(1, min(c.Factor, len(p.leastServing)))
-	p.spread = max(p.copies-1, min(c.Spread, len(p.leastServing)-1))
+	slices.SortFunc(p.byPrimaryLoad, byNumber)
+	p.byStoredLoad, p.zones = slices.Clone(p.byPrimaryLoad), len(zones)
+	p.copies = max(1, min(c.Factor, len(p.byPrimaryLoad)))
+	p.spread = max(p.copies-1, min(c.Spread, len(p.byPrimaryLoad)-1))
 
 	capacities, totalCapacity := p.capacities()
 	growth := min(expectedGrowth*float64(len(capacities)), totalCapacity/float64(p.copies)/growthDivisor)
 	for i, s := range c.Shards {
 		p.addShard(i, s, max(1, int64(growth/topology.SlotCount)))
 	}
-	for i, n := range p.leastServing {
+	for i, n := range p.byPrimaryLoad {
 		n.share = float64(p.total.weight) * capacities[i] / totalCapacity
 	}
 	p.rank()
 	return p
 }
 
-// capacities returns the capacities of the nodes in leastServing. One that is unknown counts as the mean of the others.
+// capacities returns the capacities of the nodes in byPrimaryLoad. One that is unknown counts as the mean of the
+// others.
 func (p *planner) capacities() (capacities []float64, total float64) {
 	var sum, known float64
-	for _, n := range p.leastServing {
+	for _, n := range p.byPrimaryLoad {
 		if n.Capacity > 0 {
 			sum, known = sum+float64(n.Capacity), known+1
 		}
@@ -179,7 +181,7 @@ func (p *planner) capacities() (capacities []float64, total float64) {
 	if known > 0 {
 		mean = sum / known
 	}
-	for _, n := range p.leastServing {
+	for _, n := range p.byPrimaryLoad {
 		capacities = append(capacities, cmp.Or(float64(n.Capacity), mean))
 	}
 	return capacities, mean * float64(len(capacities))
@@ -211,15 +213,15 @@ func (p *planner) node(number topology.MemberNumber) *node {
 	return p.nodes[number]
 }
 
-// rank sorts leastServing and leastHolding. It counts half of an average shard more for each node, so that a node that
+// rank sorts byPrimaryLoad and byStoredLoad. It counts half of an average shard more for each node, so that a node that
 // is too small for any shard does not come first.
 func (p *planner) rank() {
 	half := p.total.weight / int64(max(1, 2*len(p.shards)))
 	compare := func(a, b *node, x, y size) int {
 		return cmp.Compare(float64(x.weight+half)*b.share, float64(y.weight+half)*a.share)
 	}
-	sortAgain(p.leastServing, func(a, b *node) int { return compare(a, b, a.served, b.served) })
-	sortAgain(p.leastHolding, func(a, b *node) int { return compare(a, b, a.held, b.held) })
+	sortAgain(p.byPrimaryLoad, func(a, b *node) int { return compare(a, b, a.served, b.served) })
+	sortAgain(p.byStoredLoad, func(a, b *node) int { return compare(a, b, a.held, b.held) })
 }
 
 // sortAgain is a stable sort that is fast if few nodes are out of order, as after one step.

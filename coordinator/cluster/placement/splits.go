@@ -88,7 +88,7 @@ func (p *planner) halve(s *shard) (_ Move, ok bool) {
 	default:
 		return Move{}, false
 	}
-	from, idle := s.at.primary(), slices.MinFunc(p.leastServing, byOps)
+	from, idle := s.at.primary(), slices.MinFunc(p.byPrimaryLoad, byOps)
 	if reason == Hot && p.isBusy(child) && p.hasRoom(idle, child.load) && !from.avoids(idle) &&
 		3*(from.served.opsPerSec-idle.served.opsPerSec) >= 4*child.opsPerSec {
 		if c := p.moveTo(child, idle); p.flaws(c.to) <= p.flaws(c.at) {
@@ -119,7 +119,7 @@ func (p *planner) misfit(n *node) cost {
 
 // splitsForBalance returns the splits that lower both the cost and the misfit, best first, and at most one per shard.
 func (p *planner) splitsForBalance() (splits []Move) {
-	if !slices.ContainsFunc(p.leastServing, func(n *node) bool { return p.misfit(n) != cost{} }) {
+	if !slices.ContainsFunc(p.byPrimaryLoad, func(n *node) bool { return p.misfit(n) != cost{} }) {
 		return nil
 	}
 	var gains []choice

@@ -115,7 +115,7 @@ func (dr *Driver) syncPromoted(promoted []*shard.Handle) {
 	dr.promotions.Add(-1)
 }
 
-// PromotionPending reports whether it is not durable yet that this node has opened a promoted shard.
+// PromotionPending reports whether the opening of a promoted shard has yet to become durable.
 func (dr *Driver) PromotionPending() bool { return dr.promotions.Load() > 0 }
 
 // shardsOpen reports whether all of this node's primary shards in the given layout version are open.

@@ -201,7 +201,7 @@ func (r *localReplica) finish(cut uint64) {
 	defer r.exit(topology.Base{Log: r.primary.IncarnationID, Position: cut})
 	r.releaseListed()
 	if err := r.failure.Load(); len(r.successors) > 0 && (err == nil || !errors.Is(*err, errPanicked)) {
-		r.salvage(cut)
+		r.handOverShards(cut)
 	} else {
 		for n, epoch := range r.successors { // An earlier copy may have missed changes.
 			r.mgr.discardOutdated(n, epoch)

@@ -81,7 +81,7 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	var stale []int
 	for _, n := range shards {
 		origin := topo.Assignments[n].Origin
-		// A replica that has kept the origin from an earlier topology has already ended the log.
+		// If the origin is unchanged, the log was already ended under an earlier topology.
 		replicated := hasLog[origin.From] || origin == mgr.copies.assignment(n).Origin
 		rules[n] = chooseCopyRule(origin.Kind, restarted, replicated)
 		if rules[n] == useNewestCopy {
@@ -113,8 +113,8 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 		if invariants.Enabled && a.Origin.Kind == topology.OriginFailedOver {
 			mgr.assertLeaseExpired(a.Origin.From) // failover.md, invariant 1
 		}
-		// The catalog switches a shard over only to a node that has its data (replication.md, invariant I5). Only
-		// a restart can cost the copy.
+		// The catalog switches a shard over only to a node that has its data (replication.md, invariant I5). The copy
+		// can be lost only in a restart.
 		if invariants.Enabled && a.Origin.Kind == topology.OriginSwitchedOver && promoted[n].KS == nil && !restarted &&
 			mgr.ctx.Err() == nil {
 			panic(fmt.Sprintf("replication: I5: shard %d is promoted without the copy at %+v", n, a.Origin.Base))
@@ -198,11 +198,11 @@ func (mgr *Manager) discardOutdated(shard int, epoch uint64) {
 	}
 }
 
-// salvage finishes the mirror of a log that has ended at cut, and puts r.successors in the table of copies.
+// handOverShards finishes the mirror of a log that has ended at cut, and puts r.successors in the table of copies.
 //
 // The mirror lacks a shard that the log has never opened. The copy from which it would have been opened is then still
 // in the table, and remains current. Any other copy in the table has missed changes.
-func (r *localReplica) salvage(cut uint64) {
+func (r *localReplica) handOverShards(cut uint64) {
 	mgr, s, successors := r.mgr, r.mirror, r.successors
 	topo, lastOpened := mgr.opts.Topology.Load(), map[int]uint64{}
 	for n := range successors { // iteration order does not matter

@@ -31,7 +31,7 @@ func (r *localReplica) releaseCopies(topo *topology.Topology, wanted func(topolo
 
 // releaseListed releases the shards that the catalog lists this node for, because the replica is about to be reset or
 // freed. That includes those whose set still has this node, because its removal may not have been applied here yet. It
-// leaves out the successors of a failover, which salvage releases. It runs on the applier's goroutine.
+// leaves out the successors of a failover, which handOverShards releases. It runs on the applier's goroutine.
 func (r *localReplica) releaseListed() {
 	topo := r.mgr.opts.Topology.Load()
 	r.mirror.Wait()

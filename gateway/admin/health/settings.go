@@ -46,8 +46,8 @@ type nodeGroup struct {
 	nodes []*control.NodeStatus
 }
 
-// groupNodes groups the data nodes that are up and have reported by a property. The smallest group comes first, because
-// it is the likeliest to be wrong.
+// groupNodes groups the data nodes by a property, skipping those that are down or have not reported. The smallest group
+// comes first, because it is the likeliest to be wrong.
 func (c *Cluster) groupNodes(property func(*stats.NodeReport) string) (groups []nodeGroup) {
 	for _, n := range upDataNodes(c.Status) {
 		report := c.report(n.Number)

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// minRetryDelay and maxRetryDelay bound the backoff after a failure. A download that has failed is repeated no
-	// sooner than after damageRetryDelay if the archive was at fault, because that is both expensive and hopeless.
+	// minRetryDelay and maxRetryDelay bound the backoff after a failure. If the archive is damaged, the job waits for
+	// damageRetryDelay, because another download is expensive and unlikely to succeed.
 	minRetryDelay    = 50 * time.Millisecond
 	maxRetryDelay    = 2 * time.Second
 	damageRetryDelay = 30 * time.Second
@@ -58,7 +58,7 @@ type job struct {
 	id string // see position
 
 	// open sets the following fields.
-	record  upstreamstate.Record // never newer than shards, except through publish
+	record  upstreamstate.Record // read before shards; only publish updates it afterwards
 	store   objectstore.Store
 	archive *archive.Archive
 	shards  *view
@@ -204,7 +204,7 @@ func (j *job) checkCapacity() error {
 			return errNoMemory
 		}
 	}
-	if reason := j.node.Admission.CheckForwarded(command.Write); reason != "" {
+	if reason := j.node.Admission.CheckImported(command.Write); reason != "" {
 		return reason
 	}
 	return nil
@@ -228,7 +228,7 @@ func (j *job) publish(ctx context.Context, state admission.UpstreamState) error 
 	return err
 }
 
-// end makes the cluster writable, unless it has been made another standby.
+// end makes the cluster writable, unless another standby or an import has replaced the job's.
 func (j *job) end(ctx context.Context) error {
 	return j.node.State.Update(ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
 		if r.Upstream != nil && !r.Has(j.id) {

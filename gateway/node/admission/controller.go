@@ -70,9 +70,9 @@ const (
 		"check the Redis logs for details about the RDB error."
 )
 
-// CheckForwarded returns the error for an imported command with these flags if it must not run on this node, and ""
+// CheckImported returns the error for an imported command with these flags if it must not run on this node, and ""
 // otherwise. It first evicts keys if the node is over maxmemory, whatever the flags are.
-func (c *Controller) CheckForwarded(flags command.Flag) reply.Error {
+func (c *Controller) CheckImported(flags command.Flag) reply.Error {
 	l := c.Limits()
 	if l.MaxMemory > 0 && c.EvictAndCheckOOM(nil) && flags&command.DenyOOM != 0 {
 		return reply.ErrOOM
@@ -86,7 +86,7 @@ func (c *Controller) HasHeadroom(shard int) bool {
 	if primary := c.shards.Get(shard).RemotePrimary(); primary != 0 {
 		return !c.PeerFull(primary)
 	}
-	return c.CheckForwarded(command.DenyOOM) == ""
+	return c.CheckImported(command.DenyOOM) == ""
 }
 
 // CheckWritable returns the error for a write command if the node cannot persist data or some keys have too few

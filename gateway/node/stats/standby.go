@@ -19,7 +19,8 @@ type Standby struct {
 	Behind bool `json:"behind"`
 	// Progress describes a download or load that is running, as in "downloading, 40% done".
 	Progress string `json:"progress,omitempty"`
-	// Problem says why the cluster is not getting newer points, without a full stop. It is empty if it is.
+	// Problem says why the cluster is not getting newer points, without a full stop. It is empty if there is no
+	// problem.
 	Problem string `json:"problem,omitempty"`
 }
 

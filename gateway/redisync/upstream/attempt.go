@@ -42,7 +42,7 @@ type attempt struct {
 func (a *attempt) connect() error {
 	j := a.job
 	if j.dialer == nil {
-		u, err := ParseURL(j.master.URL)
+		u, err := ParseURL(j.record.URL)
 		if err != nil {
 			return fatalError{err}
 		}

@@ -51,7 +51,7 @@ func (d *driver) reconcile() {
 	defer d.reconciled.Notify()
 	assigned, j := d.assigned(), d.latest
 	switch {
-	case assigned != nil && j != nil && j.master.ID == assigned.ID: // The job continues, or has failed finally.
+	case assigned != nil && j != nil && j.record.ID == assigned.ID: // The job continues, or has failed permanently.
 	case j != nil && !j.hasExited():
 		d.step(j, j.interrupting(j.machine.Stop))
 	case assigned != nil:
@@ -95,7 +95,7 @@ func (d *driver) abandon(j *job) {
 }
 
 func (j *job) view() (v phases.View) {
-	if r := j.State.Load(); r.Has(j.master.ID) {
+	if r := j.State.Load(); r.Has(j.record.ID) {
 		v.Loading, v.Up = r.Upstream.IsLoading(), r.Upstream.State == admission.UpstreamUp
 	}
 	if a := j.attempt.Load(); a != nil {
@@ -153,7 +153,7 @@ func (j *job) resultOf(err error) phases.Result {
 }
 
 func (j *job) logChange(before, after phases.Report) {
-	switch source := j.master.Address(); {
+	switch source := j.record.Address(); {
 	case after.Phase == phases.Failed && j.upload != nil && after.Unchanged:
 		// The client has the error, and the cluster needs no attention.
 		j.Log.Warn("files were not imported", "error", after.Problem)

@@ -27,7 +27,7 @@ type uploadSource struct {
 
 func (u *uploadSource) receive() (_ []*stagedData, err error) {
 	j := u.job
-	if !j.uploadID.CompareAndSwap(j.master.ID, "") {
+	if !j.uploadID.CompareAndSwap(j.record.ID, "") {
 		return nil, errUploadLost
 	}
 	if u.staged, err = newStagedData(j); err != nil {

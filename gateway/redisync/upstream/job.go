@@ -18,7 +18,7 @@ type fatalError struct{ error }
 // job is one import on the node that runs it.
 type job struct {
 	*Importer
-	master  *admission.Upstream // the import's record when the job started
+	record  *admission.Upstream // the import's record when the job started
 	ctx     context.Context     // cancelled when the job is stopped or switched
 	cancel  context.CancelCauseFunc
 	done    chan struct{}           // closed when the job has exited
@@ -42,7 +42,7 @@ type job struct {
 }
 
 func newJob(im *Importer, m *admission.Upstream) *job {
-	j := &job{Importer: im, master: m, done: make(chan struct{}), status: Status{Source: Source{Address: m.Address()}}}
+	j := &job{Importer: im, record: m, done: make(chan struct{}), status: Status{Source: Source{Address: m.Address()}}}
 	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
 	if m.URL == "" {
 		j.upload = &upload{ctx: j.ctx, chunks: make(chan []byte)}
@@ -162,7 +162,7 @@ func (j *job) changeRecord(ctx context.Context, change func(upstreamstate.Record
 		return err
 	}
 	return j.State.Update(ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
-		if !r.Has(j.master.ID) {
+		if !r.Has(j.record.ID) {
 			return r, phases.ErrStopped
 		}
 		return change(r)
@@ -174,7 +174,7 @@ func (j *job) awaitActive(ctx context.Context) error {
 	if err := waitUntil(ctx, func() bool { return !j.Server.Lease.Fenced() }); err != nil {
 		return err
 	}
-	if !j.State.Load().Has(j.master.ID) {
+	if !j.State.Load().Has(j.record.ID) {
 		return phases.ErrStopped
 	}
 	return context.Cause(ctx)

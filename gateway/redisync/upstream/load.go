@@ -159,7 +159,7 @@ func sendOps(ctx context.Context, j *job, slots *topology.Slots, index int, ops 
 	if mustFit && !rangeHasHeadroom(srv, first, count) {
 		return errOutOfMemory
 	}
-	if errReply := srv.Admission.CheckForwarded(command.Write); errReply != "" {
+	if errReply := srv.Admission.CheckImported(command.Write); errReply != "" {
 		return classifyError(errReply)
 	}
 	patterns := num.AppendInt(nil, int64(slots.KeyPatterns().Generation()))

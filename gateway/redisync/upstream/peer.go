@@ -101,7 +101,7 @@ func (im *Importer) currentJob() (j *job, err error) {
 	var assigned *admission.Upstream
 	err = im.reconciled.Await(im.ctx, func() bool {
 		j, assigned = im.job.Load(), im.assigned()
-		return assigned == nil || j != nil && j.master.ID == assigned.ID
+		return assigned == nil || j != nil && j.record.ID == assigned.ID
 	})
 	if assigned == nil {
 		return nil, errNoImport

@@ -104,7 +104,7 @@ func (r *replacement) rollBack() error {
 		j.Log.Error("import failed and the previous data could not be restored", "error", err)
 		return err
 	}
-	j.Log.Warn("import failed; previous data restored", "source", j.master.Address())
+	j.Log.Warn("import failed; previous data restored", "source", j.record.Address())
 	return nil
 }
 
@@ -199,7 +199,7 @@ func (j *job) checkStaged(parts []*stagedData) error {
 				names + "."
 		})
 	}
-	j.Log.Info("import data verified", "source", j.master.Address(), "keys", keys)
+	j.Log.Info("import data verified", "source", j.record.Address(), "keys", keys)
 	return nil
 }
 

@@ -95,7 +95,7 @@ func (im *Importer) Stats() *stats.Import {
 	report := &stats.Import{
 		Source: m.Address(), Following: state == admission.UpstreamUp, Loading: state == admission.UpstreamLoading,
 	}
-	if j == nil || j.master.ID != m.ID {
+	if j == nil || j.record.ID != m.ID {
 		if m.Orphaned(im.Server.Topology.Load()) {
 			report.Problem = "the node that was running the import is unavailable"
 		}

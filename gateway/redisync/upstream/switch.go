@@ -78,7 +78,7 @@ func (j *job) checkAcceptsWrites() error {
 				"switch; raise maxmemory and switch again")
 		}
 	}
-	refusal := controller.CheckForwarded(command.Write)
+	refusal := controller.CheckImported(command.Write)
 	if len(controller.Limits().FullDisks) > 0 {
 		refusal = admission.ErrDiskFull
 	}

@@ -27,8 +27,8 @@ var _ keyspace.OrderedObject = (*Array)(nil)
 // missing stands for every key that does not exist. It is never modified.
 var missing = &Array{}
 
-// find returns the key's array, which is missing if the key does not exist. If the key holds another type, it writes
-// the error.
+// find returns the key's array, or the sentinel named missing if the key does not exist. If the key holds another type,
+// it writes the error.
 func find(c *engine.Ctx) (a *Array, ok bool) {
 	r, ok := c.FindKind(Kind)
 	if r == 0 {

@@ -8,7 +8,8 @@ import (
 	"github.com/troupedb/troupe/actors/invariants"
 )
 
-// MinRetryDelay and MaxRetryDelay bound the backoff after a failure.
+// MinRetryDelay and MaxRetryDelay bound the backoff after a failure. A Machine never resets it, because a source that
+// fails after each full sync must not be asked for them in quick succession.
 const (
 	MinRetryDelay = 50 * time.Millisecond
 	MaxRetryDelay = 2 * time.Second
@@ -223,7 +224,7 @@ func (m *Machine) nextAttempt() Step {
 	return m.run(replacing, Receive)
 }
 
-// replace returns the step that follows one of those that replace the cluster's data.
+// replace returns the next step in the state replacing.
 func (m *Machine) replace(v View, finished Step, r Result) Step {
 	a := &m.attempt
 	switch {
@@ -248,7 +249,7 @@ func (m *Machine) replace(v View, finished Step, r Result) Step {
 	return m.run(replacing, BeginLoading)
 }
 
-// abort undoes the steps of an attempt that has failed, of which last may have taken effect in part.
+// abort undoes the steps of an attempt that has failed. The step last may have partly taken effect.
 func (m *Machine) abort(last Step, r Result) Step {
 	m.attempt.failure = r
 	switch {
