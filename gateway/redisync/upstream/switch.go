@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -37,11 +38,19 @@ var errStreamChanged = errors.New("the source was just restarted or replaced")
 // more replicas than the server can ever have.
 var writeBlockConfig = [][2]string{{"min-replicas-max-lag", "10"}, {"min-replicas-to-write", "1000000"}}
 
+// scriptsIgnoreWriteBlock reports whether the source may let scripts write in spite of writeBlockConfig. Redis 6.2.6
+// does, and Redis 7.0 does not.
+func (s *Source) scriptsIgnoreWriteBlock() bool {
+	text, _, _ := strings.Cut(s.Version, ".")
+	major, err := strconv.Atoi(text)
+	return s.Product == "Redis" && err == nil && major < 7
+}
+
 // sourceMaster is one of the source's masters, during a switch.
 type sourceMaster struct {
 	*sourceConn
 	link        *masterLink
-	savedConfig []string // the original writeBlockConfig values; nil if the server does not allow setting them
+	savedConfig []string // the original writeBlockConfig values; nil if they cannot be used to block writes
 	paused      bool
 
 	replicas  []sourceReplica
@@ -122,7 +131,7 @@ func (a *attempt) switchAfterPause(ctx context.Context) error {
 		return err
 	}
 	if err := j.makeWritable(); err != nil {
-		return fmt.Errorf("the source refuses writes, and %w", err)
+		return fmt.Errorf("%w. %s", err, masters.undoAdvice())
 	}
 	pause := time.Since(began)
 	for i := range masters {
@@ -198,7 +207,9 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	if m.sourceConn, err = m.link.dialer.dial(ctx, m.link.addr); err != nil {
 		return err
 	}
-	m.savedConfig = m.fetchWriteBlockConfig()
+	if !m.link.scriptsIgnoreWriteBlock() {
+		m.savedConfig = m.fetchWriteBlockConfig()
+	}
 	if err := m.catchUp(); err != nil {
 		return err
 	}
@@ -208,8 +219,9 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	}
 	// A write pause also holds a Sentinel's announcements, and with them its pings, so the master appears to be down.
 	if m.savedConfig == nil && len(m.link.job.failover.announcements(checked)) > 0 {
-		return fmt.Errorf("%s does not allow CONFIG SET, so its writes can only be paused, and its Sentinels would "+
-			"then promote a replica that accepts writes; stop the Sentinels or allow CONFIG, and switch again", m.addr)
+		return fmt.Errorf("%s is older than Redis 7 or does not allow CONFIG SET, so its writes can only be paused, "+
+			"and its Sentinels would then promote a replica that accepts writes; stop the Sentinels and switch again",
+			m.addr)
 	}
 	for loopStart := time.Now(); ; {
 		began := time.Now()
@@ -276,8 +288,7 @@ func (m *sourceMaster) catchUp() error {
 	}
 }
 
-// pause pauses the master's writes. Servers before Redis 6.2 do not support CLIENT PAUSE WRITE, so for them the switch
-// relies on blockWrites alone.
+// pause pauses the master's writes. If the master refuses that, the switch relies on writeBlockConfig alone.
 func (m *sourceMaster) pause() error {
 	_, err := m.do("CLIENT", "PAUSE", shortPause, "WRITE")
 	m.paused = !isErrorReply(err) // If the reply is lost, the pause may be in effect.
@@ -285,13 +296,13 @@ func (m *sourceMaster) pause() error {
 		return err
 	}
 	if m.savedConfig == nil {
-		return fmt.Errorf("%s allows neither CLIENT PAUSE nor CONFIG SET; stop its writers yourself, and then run "+
-			"`troupe import stop`", m.addr)
+		return fmt.Errorf("%s refused CLIENT PAUSE WRITE (%v), and is older than Redis 7 or does not allow CONFIG "+
+			"SET; stop its writers yourself, and then run `troupe import stop`", m.addr, err)
 	}
 	return nil
 }
 
-// blockWrites makes the master refuse writes or, if it does not allow CONFIG SET, pause them for a day.
+// blockWrites makes the master refuse writes or, if writeBlockConfig cannot do that, pause them for a day.
 func (m *sourceMaster) blockWrites() error {
 	if m.savedConfig != nil {
 		return m.applyWriteBlock()
