@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/gateway/resp/client"
 )
 
-// The tests in this file compare replies to which Troupe adds entries of its own, so that no golden file can hold them.
+// The tests in this file compare replies to which Troupe adds entries of its own, so they cannot use golden files.
 
 // redisAndTroupe returns functions that send a command to a live Redis 8.8 and to the target.
 func redisAndTroupe(t *testing.T) (redis, troupe func(args ...string) client.Value) {

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// rejectionLifetime is how long a rejected handshake shows that a node is running. It spans several redials.
+	// rejectionLifetime is how long a rejected handshake counts as evidence that a node is running. It spans several
+	// redials.
 	rejectionLifetime = 15 * time.Second
 	// maxRejections limits the number of addresses whose rejections are remembered.
 	maxRejections = 16

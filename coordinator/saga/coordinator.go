@@ -64,7 +64,7 @@ type Coordinator struct {
 	waited      bool        // see HasWaited
 	spansNodes  bool        // see SpansNodes
 	wounds      int         // see Wounds
-	caution     int         // see cautionFactor
+	caution     int         // see speculationBackoff
 	noWorkspace bool        // A workspace diverged from the shards, so later attempts run without one.
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
 	// Later attempts exempt such rounds from the limit.
@@ -281,7 +281,7 @@ func (c *Coordinator) retry() {
 	if c.attempt.Cause() == commit.Wounded {
 		c.wounds++
 	} else if c.run.rehearsal.speculative {
-		c.caution = max(1, c.caution) * cautionFactor
+		c.caution = max(1, c.caution) * speculationBackoff
 	}
 	c.noteFailedNodes()
 	c.noWorkspace = c.noWorkspace || c.run.diverged

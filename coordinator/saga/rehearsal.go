@@ -12,7 +12,7 @@ import (
 
 // Fetching each undeclared key when a script first reads it would take a round for every key. At the first such key,
 // the run therefore turns into a rehearsal: the script, and the rest of its batch, continue in the workspace as if all
-// keys outside it were missing. The results are discarded, the keys that were asked for are fetched in one round, and
+// keys outside it were missing. The results are discarded, the keys that were asked for are fetched together, and
 // the program starts again. A run that finds all of its keys in the workspace is the real one.
 //
 // Invariant: a rehearsal decides only which keys are locked and fetched. It sends no step to a shard, and its replies,
@@ -26,10 +26,10 @@ const (
 
 	// The real run may not read all keys that a rehearsal or the readahead has asked for, so the call must not depend
 	// on them. If their fetch fails, or waits for locks during maxSpeculativeTicks, the call is retried. It then
-	// fetches cautionFactor keys as it reads them before it rehearses or reads ahead, and cautionFactor times as many
-	// after each further such retry.
+	// fetches speculationBackoff keys as it reads them before it rehearses or reads ahead, and speculationBackoff times
+	// as many after each further such retry.
 	maxSpeculativeTicks = 2
-	cautionFactor       = 8
+	speculationBackoff  = 8
 )
 
 // rehearsal is the state that lets a script's run start again.

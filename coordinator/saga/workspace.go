@@ -16,8 +16,8 @@ import (
 // workspace is a private copy of a script's keys on the coordinator's node. It saves the script a round trip for each
 // command. The first round locks the declared keys and fetches their values, and the script then runs against the copy.
 // Other keys are found by a rehearsal, or else fetched when the script first uses them. The script's writes are
-// replayed on the shards in the final round. They have the same results there, because the keys are locked and both
-// run at the call's time.
+// replayed on the shards, usually in the final round. They have the same results there, because the keys are locked and
+// both run at the call's time.
 //
 // Some commands must run on the shards instead: nondeterministic commands, whose results could differ, commands that
 // list a hash table, whose copy iterates differently, and commands on large values, which are not copied. Any pending

@@ -8,7 +8,7 @@ import (
 // requestTable holds a connection's in-flight requests. Its size depends only on how many are unanswered, so a slow
 // request does not hold up later ones.
 type requestTable struct {
-	// list is in order of ID. An answered request has no handler, and stays until its room is needed. The IDs at the
+	// list is in order of ID. An answered request has no handler, and stays until its slot is needed. The IDs at the
 	// end are therefore consecutive, and most requests are found without a search.
 	list       []pendingRequest
 	head       int // the index of the oldest unanswered request, or len(list)

@@ -19,7 +19,8 @@ type Link struct {
 	Host            string
 	Port            int
 	RDBOnly, NoKeys bool
-	// Target is the release of Valkey that the server has announced with REPLCONF, and otherwise Redis.
+	// Target is the release of Valkey that the server has announced with REPLCONF. If it has announced none, it is
+	// assumed to be Redis.
 	Target codec.Target
 	// IsTroupe is set if the server has announced version.CapaTroupe.
 	IsTroupe bool

@@ -82,7 +82,7 @@ func numbersOf(members []*Member) (numbers []topology.MemberNumber) {
 }
 
 // EarlyFailover returns the entry that promotes m's replicas without waiting for its catalog lease to expire. It
-// returns nil unless that is safe, and the member that suspects m is one of them.
+// returns nil if that is unsafe, or if the member that suspects m is not a candidate.
 func (s *State) EarlyFailover(m, suspecting *Member, v View) *Entry {
 	candidates := s.candidates(m, func(replica *Member) bool { return canBePromotedEarly(m, replica) })
 	if !slices.Contains(candidates, suspecting) || !s.canFailOverEarly(m, candidates) {

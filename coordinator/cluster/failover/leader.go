@@ -51,7 +51,8 @@ type Request struct {
 	Needs [][]topology.IncarnationID
 }
 
-// Awaited returns the candidates of the shards for which none of the given reports will do. It may repeat them.
+// Awaited returns the candidates of the shards for which none of the given reports is sufficient. The result may
+// contain duplicates.
 func (r *Request) Awaited(reports Reports) (candidates []topology.IncarnationID) {
 	reporters := reports.Reporters()
 	for _, need := range r.Needs {

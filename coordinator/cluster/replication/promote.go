@@ -11,7 +11,7 @@ import (
 
 // A switchover ends one shard's epoch at its base, and a failover ends a whole log at its cut. In both cases, every
 // node that has the data applies the log up to that position and puts the shard in its table of copies. The new primary
-// opens the shard from there, and its replicas continue from there when its log says so.
+// opens the shard from its copy, and each replica continues from its own copy when it receives the Opened record.
 
 // ExpectCopy implements shardtable.Replicas.
 func (mgr *Manager) ExpectCopy(shard int, base topology.Base) { mgr.copies.expect(shard, base) }
