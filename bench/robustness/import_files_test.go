@@ -31,7 +31,8 @@ func TestImportFilesOfSeveralServers(t *testing.T) {
 	expectReply(t, node, "two", "FCALL", "g", "0")
 }
 
-// TestImportAOFThroughRedis follows the advice with which the parts of a real AOF are refused.
+// TestImportAOFThroughRedis verifies that each file of a real AOF is refused, and that importing through redis-server
+// works, as the error suggests.
 func TestImportAOFThroughRedis(t *testing.T) {
 	t.Parallel()
 	node, unchanged := startNodeWithData(t)

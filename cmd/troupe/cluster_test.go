@@ -199,6 +199,7 @@ func TestClusterErrors(t *testing.T) {
 			"node has (187497 at the last count)."},
 		{"remove node-1", port, "can be removed only when it is down"},
 		{"stop", port, "no log in a --dir: node-1, node-2, node-3. To keep the keys, send SIGTERM"},
+		{"stop", isolatedPort, "To keep the keys, send SIGTERM"},
 		{"move x node-1", port, `"x" is not a shard number`},
 		{"move 99 node-1", port, "no such shard"},
 		{"move 1", port, "move: expected SHARD NODE"},

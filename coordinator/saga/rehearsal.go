@@ -25,9 +25,9 @@ const (
 	maxRepeatedRounds = 4
 
 	// The real run may not read all keys that a rehearsal or the readahead has asked for, so the call must not depend
-	// on them. If their fetch fails, or waits for locks during maxSpeculativeTicks, the call is retried. It then
-	// fetches speculationBackoff keys as it reads them before it rehearses or reads ahead, and speculationBackoff times
-	// as many after each further such retry.
+	// on them. If their fetch fails, or waits for locks during maxSpeculativeTicks, the call is retried. The retry does
+	// not speculate during its first speculationBackoff fetches, and each further such retry multiplies that number by
+	// speculationBackoff.
 	maxSpeculativeTicks = 2
 	speculationBackoff  = 8
 )

@@ -366,7 +366,7 @@ func TestIsolatedNodeClusterReplies(t *testing.T) {
 		c.Expect(s, "+OK")
 	}
 	c.Expect("TROUPE REBALANCE", ":0")
-	c.Match("TROUPE DRAIN "+id, "^-ERR ")
+	c.Match("TROUPE DRAIN "+id, "^-ERR catalog: no other node can take the shards")
 	c.Match("CLUSTER MEET 127.0.0.1 1", "^-ERR this node is isolated")
 	c.Do("SET a 1")
 	c.Do("SELECT 3")

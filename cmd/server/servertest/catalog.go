@@ -93,16 +93,16 @@ func (c *Catalog) apply(e *catalog.Entry) (catalog.Result, error) {
 	return r, r.Err()
 }
 
-// placeholderID is the ID of the cluster and of its only member in the catalog's own topology, which no node sees.
-var placeholderID = strings.Repeat("1", 40)
+// bootstrapID is the ID of the cluster and of its only member in the catalog's own topology, which no node sees.
+var bootstrapID = strings.Repeat("1", 40)
 
 func (c *Catalog) join(node *server.Node, settings []string) (server.TestCatalog, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.state == nil {
 		c.state = catalog.New()
-		founder := catalog.Member{RaftID: 1, Member: topology.Member{ID: placeholderID, Incarnation: 1}}
-		e := catalog.NewBootstrap(placeholderID, "test", topology.EvenSlots(1), founder, 0, settings...)
+		founder := catalog.Member{RaftID: 1, Member: topology.Member{ID: bootstrapID, Incarnation: 1}}
+		e := catalog.NewBootstrap(bootstrapID, "test", topology.EvenSlots(1), founder, 0, settings...)
 		if _, err := c.apply(e); err != nil {
 			return nil, err
 		}
@@ -154,7 +154,7 @@ func (m *member) deliver() {
 
 func (m *member) Topology() *topology.Topology  { return m.node.Server.Topology.Load() }
 func (m *member) Functions() *catalog.Functions { return m.Snapshot().Functions }
-func (m *member) Origin() (string, int)         { return placeholderID, 0 }
+func (m *member) Origin() (string, int)         { return bootstrapID, 0 }
 
 func (m *member) Leads() bool {
 	topo := m.Topology()

@@ -99,8 +99,8 @@ func (s *Store) Swap(ctx context.Context, r Record) (Record, error) {
 	return r, s.awaitPeers(ctx, r.Version)
 }
 
-// Update is like Swap for the record that change derives from the current one. It starts over after a conflict, and
-// returns any error of change.
+// Update calls change with the current record and commits the result with Swap. After a conflict, it calls change again
+// with the newer record. If change fails, Update returns that error.
 func (s *Store) Update(ctx context.Context, change func(Record) (Record, error)) error {
 	for {
 		r, err := change(s.Load())

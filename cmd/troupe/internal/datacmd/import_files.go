@@ -71,8 +71,8 @@ func (r *importRun) loadFiles(paths []string, confirm, check func() error) (st u
 	return st, err
 }
 
-// upload streams the files to the node, and returns when the cluster has loaded them. size is their total length, for
-// the progress line.
+// upload streams the files to the node, and returns when the cluster has loaded them. size is their total size in
+// bytes, which is used to report progress.
 func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err error) {
 	defer r.clearProgress()
 	r.began = time.Now()

@@ -57,7 +57,7 @@ type goal uint8
 
 const (
 	keepRunning goal = iota
-	stop             // exit, and leave the catalog's record to whoever has stopped the import
+	stop             // exit without ending the import in the catalog
 	complete         // make the cluster writable
 )
 
@@ -125,7 +125,8 @@ func (m *Machine) Finished(v View, r Result) Step {
 	case ending:
 		return m.afterEnd(step, r.Err)
 	}
-	// If PublishDown has failed, it is repeated after the next attempt.
+	// An error from PublishDown can be ignored, because afterAttempt repeats that step while the catalog says that the
+	// link is up.
 	if step == PublishDown {
 		return m.retry()
 	}
