@@ -11,4 +11,7 @@
 // All nodes share the machine's cores, so throughput says little about a real cluster. The report therefore shows
 // costs, summed over all nodes. The idle cost of step 2 is subtracted in the later steps, because it would dominate
 // them in a large cluster. After steps 4 and 5, every key is read back and compared with its value.
+//
+// The subcommand operations varies the amount of data instead of the number of nodes. It times restarts, moves, exports
+// and other operations on three nodes, while a writer checks every reply; see docs/benchmarks.md.
 package main

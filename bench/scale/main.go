@@ -80,5 +80,7 @@ func command() *cobra.Command {
 
 	f.StringVar(&cfg.Chart, "chart", cfg.Chart, "write a chart to this .svg or .html `file`")
 	f.StringVar(&cfg.Out, "out", cfg.Out, "write the results to this JSON `file`")
+	cmd.AddCommand(operationsCommand())
+	cmd.CompletionOptions.DisableDefaultCmd = true
 	return cmd
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/load/report"
 	"github.com/troupedb/troupe/bench/reaper"
+	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
@@ -92,6 +93,25 @@ func TestMeasuresJoinAndFailure(t *testing.T) {
 	if runtime.GOOS == "linux" &&
 		(c.Idle.Packets <= 0 || c.Join.SentBytes < c.Join.NodeBytes/2 || c.Failure.SentBytes < c.Failure.NodeBytes/2) {
 		t.Errorf("the report has too little traffic:\n%s", text)
+	}
+}
+
+func TestMeasuresOperations(t *testing.T) {
+	slowtest.Nightly(t)
+	troupe, err := target.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := runCommand(t.Context(), "operations", "--binary", troupe, "--megabytes=10", "--missed-megabytes=5",
+		"--redis", redistest.Program(t, "redis-server"))
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, want := range append(operationNames(), "keys copied", "data sent", "time to load a key", "move against",
+		"export against", "longest wait, apart") {
+		if !strings.Contains(out, "\n"+want) {
+			t.Errorf("no line starts with %q:\n%s", want, out)
+		}
 	}
 }
 

@@ -31,7 +31,12 @@ type settled struct {
 
 // awaitSettled waits until the cluster has been settled for stablePeriod, and returns the start of that period.
 func (t *trial) awaitSettled(ctx context.Context) (settled, error) {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	return t.awaitSettledWithin(ctx, settleTimeout)
+}
+
+// awaitSettledWithin is like awaitSettled, with the given time limit.
+func (t *trial) awaitSettledWithin(ctx context.Context, limit time.Duration) (settled, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var since settled
 	obstacle := errors.New("no node has responded")
@@ -48,7 +53,7 @@ func (t *trial) awaitSettled(ctx context.Context) (settled, error) {
 		switch {
 		case ctx.Err() != nil:
 			return settled{}, fmt.Errorf("the cluster did not settle within %v, because %w; this machine may be too "+
-				"small or too busy for that many nodes", settleTimeout, obstacle)
+				"small or too busy for that many nodes", limit, obstacle)
 		case err != nil:
 			since, obstacle = settled{}, err
 		case since.status == nil:
@@ -91,6 +96,9 @@ func checkSettled(st *control.ClusterStatus, running []target.Endpoint) error {
 	for _, s := range st.Shards {
 		if len(s.Syncing) > 0 {
 			return fmt.Errorf("the replicas of shard %d are not in sync", s.Shard)
+		}
+		if s.ReturnsTo != 0 {
+			return fmt.Errorf("shard %d has not returned to its restarted node", s.Shard)
 		}
 	}
 	return nil

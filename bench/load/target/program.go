@@ -36,9 +36,30 @@ type program struct {
 	replicationPort string // the port that Redis replicas connect to
 	busPort         string // Redis Cluster bus port
 	cmd             *exec.Cmd
+	outputRead      int // the bytes of output that TroupeCluster.ReadLogs has returned
 	dir             string
-	output          bytes.Buffer
+	output          outputBuffer
 	exited          chan struct{} // closed when the process has exited and output is complete
+}
+
+// outputBuffer collects a program's output. It is safe for concurrent use.
+type outputBuffer struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (b *outputBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.text = append(b.text, p...)
+	return len(p), nil
+}
+
+// Bytes returns the output so far, which the caller must not change.
+func (b *outputBuffer) Bytes() []byte {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text
 }
 
 // makeTempDir creates a temporary directory for a program.

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
+	"syscall"
 
 	"github.com/troupedb/troupe/gateway/node/control"
 )
@@ -27,7 +29,8 @@ func TroupeLaunch(program string, flags ...string) Launch {
 type TroupeCluster struct {
 	launch   Launch
 	seeds    []nodePorts // the nodes in --join
-	programs []*program  // the nodes that have not been killed, in the order in which they started
+	programs []*program  // the nodes that have not been killed or stopped, in the order in which they started
+	stopped  []*program  // the nodes that RestartNodes will start
 	leader   string      // the client address of the node that Status asks
 	traffic  *trafficMeter
 }
@@ -85,13 +88,68 @@ func (c *TroupeCluster) KillNode(addr string) error {
 	return p.kill()
 }
 
+// StopNode sends SIGTERM to the node with the given client address, and then acts like AwaitExit.
+func (c *TroupeCluster) StopNode(ctx context.Context, addr string) error {
+	if i := c.index(addr); i >= 0 {
+		if err := c.programs[i].cmd.Process.Signal(syscall.SIGTERM); err != nil {
+			return err
+		}
+	}
+	return c.AwaitExit(ctx, addr)
+}
+
+// AwaitExit waits until a node that has been told to stop has exited, and keeps its directory for RestartNodes.
+func (c *TroupeCluster) AwaitExit(ctx context.Context, addr string) error {
+	i := c.index(addr)
+	if i < 0 {
+		return fmt.Errorf("the cluster has no node at %s", addr)
+	}
+	p := c.programs[i]
+	select {
+	case <-ctx.Done():
+		return fmt.Errorf("the node at %s has not exited: %w", addr, ctx.Err())
+	case <-p.exited:
+	}
+	if !p.cmd.ProcessState.Success() {
+		return c.Exited()
+	}
+	c.programs, c.stopped = slices.Delete(c.programs, i, i+1), append(c.stopped, p)
+	return nil
+}
+
+// RestartNodes starts all stopped nodes again, with the same arguments and directories.
+func (c *TroupeCluster) RestartNodes() error {
+	for ; len(c.stopped) > 0; c.stopped = c.stopped[1:] {
+		old := c.stopped[0]
+		p, err := start(old.kind, old.Endpoint, old.dir, old.cmd.Path, old.cmd.Args[1:]...)
+		if err != nil {
+			return err
+		}
+		c.programs = append(c.programs, p)
+	}
+	return nil
+}
+
+// ReadLogs returns the complete lines that the running nodes have printed since the previous call, node by node.
+func (c *TroupeCluster) ReadLogs() (lines []byte) {
+	for _, p := range c.programs {
+		output := p.output.Bytes()
+		end := bytes.LastIndexByte(output, '\n') + 1
+		lines, p.outputRead = append(lines, output[p.outputRead:end]...), end
+	}
+	return lines
+}
+
 // Close kills all nodes. A graceful stop would take much longer, because each node would first hand off its shards.
 func (c *TroupeCluster) Close() error {
 	var errs []error
 	for _, p := range c.programs {
 		errs = append(errs, p.kill())
 	}
-	c.programs = nil
+	for _, p := range c.stopped {
+		errs = append(errs, os.RemoveAll(p.dir))
+	}
+	c.programs, c.stopped = nil, nil
 	return errors.Join(errs...)
 }
 
@@ -99,7 +157,7 @@ func (c *TroupeCluster) index(addr string) int {
 	return slices.IndexFunc(c.programs, func(p *program) bool { return p.Addr == addr })
 }
 
-// Endpoints returns the client endpoints of the nodes that have not been killed, in the order in which they started.
+// Endpoints returns the client endpoints of the running nodes, in the order in which they started.
 func (c *TroupeCluster) Endpoints() []Endpoint {
 	endpoints := make([]Endpoint, len(c.programs))
 	for i, p := range c.programs {
