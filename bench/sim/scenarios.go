@@ -101,7 +101,7 @@ var (
 
 // Scenarios lists all scenarios.
 var Scenarios = withModules(
-	slices.Concat(denseScenarios, hotScenarios, gatherScenarios, slowScenarios, starvedScenarios),
+	slices.Concat(denseScenarios, hotScenarios, gatherScenarios, slowScenarios, starvedScenarios, restartScenarios),
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
 	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")
 

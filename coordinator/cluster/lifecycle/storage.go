@@ -173,7 +173,8 @@ func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 	s.options = persist.Options{
 		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Full: onDiskFull,
 		AwaitRecoveryPoint: s.awaitPoint, RestoreDirectory: s.restoreDirectory,
-		BootID: s.clock.BootID(), KeepTornWrite: s.keepTornWrite,
+		AvailableBytes: func() int64 { return s.disk.Available(s.dir) },
+		BootID:         s.clock.BootID(), KeepTornWrite: s.keepTornWrite,
 		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
 	return s.load(nil)

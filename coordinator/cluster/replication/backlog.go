@@ -1,30 +1,34 @@
 package replication
 
 import (
-	"context"
-	"errors"
-	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// maxBacklog is how many bytes of the log are kept for disconnected replicas. A replica that has missed more needs a
-// full sync.
-const maxBacklog = 64 << 20
+const (
+	// maxBacklog is how many bytes of the log a node without a journal keeps for disconnected replicas. A replica that
+	// has missed more needs a full sync.
+	maxBacklog = 64 << 20
+	// maxJournaledBacklog is the limit on a node that can read older records from its journal.
+	maxJournaledBacklog = 4 << 20
+)
 
 // backlogChunk is the minimum capacity of a chunk.
 const backlogChunk = 1 << 20
 
 // backlog holds the most recent records of a log. A primary uses it to let disconnected replicas catch up.
 type backlog struct {
+	journal *persist.Store // has the records before the chunks; may be nil
+
 	mu         sync.Mutex
 	reader     *changelog.Reader // nil until the first replica connects
 	chunks     []chunk           // contiguous, oldest first
 	start      uint64            // log position at which the first chunk starts
 	bytes      int
+	neededFrom uint64 // no replica is expected to need the records up to this position
 	sharedUpTo uint64 // records up to this position have been handed to callers, so their buffers must not be reused
 }
 
@@ -47,7 +51,11 @@ func (b *backlog) attach(log *changelog.Log) {
 // onRecords is the callback of the backlog's log reader. It never holds back the commit position.
 func (b *backlog) onRecords(r *changelog.Reader, records []byte, end uint64) {
 	r.Commit(end)
-	b.add(records, end, maxBacklog)
+	limit := maxBacklog
+	if b.journal != nil {
+		limit = maxJournaledBacklog
+	}
+	b.add(records, end, limit)
 }
 
 // add appends records that end at position end, and drops old chunks to stay within limit bytes. If the new records are
@@ -87,13 +95,46 @@ func (b *backlog) size() int64 {
 	return int64(b.bytes)
 }
 
-// trim drops the chunks that end at or before position.
-func (b *backlog) trim(position uint64) {
+// trim records that no replica needs the records up to position, unless that was already known of a later position.
+// lagging says whether a replica is absent or is catching up, in which case the journal keeps the other records.
+func (b *backlog) trim(position uint64, lagging bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.neededFrom = max(b.neededFrom, position)
 	for len(b.chunks) > 0 && b.chunks[0].end <= position {
 		b.dropOldest()
 	}
+	switch {
+	case b.journal == nil:
+	case lagging:
+		b.journal.RetainLog(b.neededFrom)
+	default:
+		b.journal.RetainLog(persist.RetainNothing)
+	}
+}
+
+// inMemory reports whether the chunks have all records after position.
+func (b *backlog) inMemory(position uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return position >= b.start
+}
+
+// covers reports whether the records after position are in memory or in the journal.
+func (b *backlog) covers(position uint64) bool {
+	return b.inMemory(position) || b.journal != nil && b.journal.HasLog(position)
+}
+
+// oldest returns the position after which the backlog has kept this incarnation's records. attach must have been
+// called.
+func (b *backlog) oldest() uint64 {
+	b.mu.Lock()
+	start, needed := b.start, max(b.neededFrom, b.reader.From())
+	b.mu.Unlock()
+	if needed < start && b.covers(needed) {
+		return needed
+	}
+	return start
 }
 
 // since returns the records after position. ok is false if some of them have already been dropped.
@@ -113,61 +154,4 @@ func (b *backlog) since(position uint64) (list []chunk, ok bool) {
 		}
 	}
 	return list, true
-}
-
-// all returns all records in the backlog.
-func (b *backlog) all() []chunk {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.sharedUpTo = b.start + uint64(b.bytes)
-	return slices.Clone(b.chunks)
-}
-
-// start begins streaming the log to the replica. If the replica has a position from an earlier link and the backlog
-// still covers it, streaming resumes there. Otherwise the replica is reset and streaming starts at the current
-// position.
-//
-// If replayBacklog is set, a replica that is reset also receives the whole backlog, because it may have the copies from
-// which the log has opened shards. expired is true if the replica had a position that the backlog no longer covers.
-func (l *replicaLink) start(
-	ctx context.Context, log *changelog.Log, b *backlog, replayBacklog bool,
-) (resumed, expired bool, err error) {
-	if log.Last() == 0 {
-		log.LogEmpty() // A position of 0 means that a replica has nothing.
-	}
-	response, err := l.request(ctx, requestPosition)
-	if err != nil {
-		return false, false, errors.Join(err, l.cause())
-	}
-	replicaPos := response.GetPosition()
-	if _, available := b.since(replicaPos); replicaPos > 0 && !available {
-		if _, err := l.request(ctx, requestRelease); err != nil {
-			return false, false, errors.Join(err, l.cause())
-		}
-	}
-	log.Barrier(func(position uint64) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		missed, available := b.since(replicaPos)
-		if l.position, resumed, expired = replicaPos, replicaPos > 0 && available, replicaPos > 0 &&
-			!available; !resumed {
-			l.send(make([]byte, lengthBytes), []byte{frameReset}, true)
-			l.position, missed = position, nil
-			if replayBacklog {
-				missed = b.all()
-			}
-		}
-		for _, n := range response.GetShards() {
-			if resumed && n < topology.MaxShards {
-				l.filter.Carry(int(n))
-			}
-		}
-		for _, c := range missed {
-			l.sendRecords(c.records, c.end, true)
-		}
-		// An empty records frame tells the replica its position.
-		l.sendRecords(nil, position, true)
-		l.log = log.AddReaderAtBarrier(l.onRecords)
-	})
-	return resumed, expired, nil
 }

@@ -111,7 +111,7 @@ type replicaLink struct {
 	commits commitAnnouncer
 }
 
-// newLink returns a link to the replica on a member. No records are sent until start is called. committed returns the
+// newLink returns a link to the replica on a member. No records are sent until stream is called. committed returns the
 // commit position to announce.
 func newLink(sock LinkWriter, member topology.MemberNumber, c *clock.Clock, committed func() uint64) *replicaLink {
 	l := &replicaLink{
@@ -241,11 +241,16 @@ func (l *replicaLink) write(b []byte, owned bool) {
 func (l *replicaLink) Send(frame []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.awaitShortQueue()
+	l.send(make([]byte, lengthBytes), frame, false)
+	return l.err
+}
+
+// awaitShortQueue waits until the link has failed or is within fullSyncUnsentLimit. The caller must hold l.mu.
+func (l *replicaLink) awaitShortQueue() {
 	for l.err == nil && l.unsent > fullSyncUnsentLimit {
 		l.cond.Wait()
 	}
-	l.send(make([]byte, lengthBytes), frame, false)
-	return l.err
 }
 
 // Enqueue implements mirror.Link.

@@ -141,7 +141,7 @@ func (mgr *Manager) Stats() Stats {
 func New(o Options) *Manager {
 	mgr := &Manager{
 		opts: o, remote: map[topology.MemberNumber]*remoteReplica{}, local: map[topology.IncarnationID]*localReplica{},
-		unusable: map[topology.MemberNumber]time.Duration{},
+		unusable: map[topology.MemberNumber]time.Duration{}, backlog: backlog{journal: o.Journal},
 	}
 	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
@@ -315,34 +315,11 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 	count := mgr.opts.CommandCount()
 	mgr.servesClients.Store(count != mgr.commandCount)
 	mgr.commandCount = count
-	oldestNeeded := mgr.opts.Log.Last()
 	for _, replica := range mgr.remote { // iteration order does not matter
 		replica.tick()
-		if l := replica.link.Load(); l != nil {
-			oldestNeeded = min(oldestNeeded, l.ackedPosition())
-		} else if lastPosition := replica.lastPosition.Load(); lastPosition > 0 {
-			oldestNeeded = min(oldestNeeded, lastPosition)
-		}
 	}
-	if !mgr.awaitsStaleMember(mgr.opts.Topology.Load()) {
-		mgr.backlog.trim(oldestNeeded)
-	}
+	mgr.trimBacklog()
 	return mgr.backlog.size()
-}
-
-// awaitsStaleMember reports whether one of this node's shards has a stale member that is expected to catch up, but has
-// no link, as during its graceful restart. The caller must hold mgr.mu.
-func (mgr *Manager) awaitsStaleMember(topo *topology.Topology) bool {
-	for i := range topo.Assignments {
-		a := &topo.Assignments[i]
-		isAwaited := func(n topology.MemberNumber) bool {
-			return a.Wanted.Contains(n) && (mgr.remote[n] == nil || mgr.remote[n].link.Load() == nil)
-		}
-		if a.Primary == topo.Self && a.Stale.Filter(isAwaited).Len() > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // attach gives a link to this node's replica of primary. It creates the replica if there is none or the existing one is

@@ -36,7 +36,11 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 	if err := to.opts.Network.Adopt(primaryConn, l); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := l.start(t.Context(), log, &backlog{start: math.MaxUint64}, false); err != nil {
+	if _, err := l.request(t.Context(), requestRelease); err != nil {
+		t.Fatal(err)
+	}
+	l.Enqueue([]byte{frameReset})
+	if err := l.stream(log, &backlog{}, endOfLog); err != nil {
 		t.Fatal(err)
 	}
 	return l

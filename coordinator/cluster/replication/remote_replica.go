@@ -332,14 +332,11 @@ func (r *remoteReplica) connect(ctx context.Context, replayBacklog bool) error {
 	if err := l.awaitTopology(ctx, mgr.opts.Topology.Load().Epoch); err != nil {
 		return err
 	}
-	resumed, expired, err := l.start(ctx, mgr.opts.Log, &mgr.backlog, replayBacklog)
-	switch {
-	case resumed:
-		mgr.counters.resumed.Add(1)
-	case expired:
-		mgr.counters.expired.Add(1)
+	from, err := r.chooseStart(ctx, l, replayBacklog)
+	if err != nil {
+		return errors.Join(err, l.cause())
 	}
-	return err
+	return l.stream(mgr.opts.Log, &mgr.backlog, from)
 }
 
 // watch waits until a link has failed or ctx is done, and returns the event that reports it.

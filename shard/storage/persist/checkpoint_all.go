@@ -19,8 +19,9 @@ type checkpointState struct {
 	mu    sync.Mutex
 	stats Stats
 	owed  bool // a round is due whatever the journal's size, because of a rollback or an abandoned round
-	// kept is the number of bytes from before its start that the last round has kept for arriving shards.
-	kept int64
+	// lastStart is the offset at which the last successful round began, and arrivalsFrom is the offset from which it
+	// has kept the journal for arriving shards.
+	lastStart, arrivalsFrom uint64
 	// needed describes the files that Open would need. It is replaced before any of them is removed.
 	needed *neededFiles
 }
@@ -52,17 +53,18 @@ const checkpointRetryDelay = 10 * time.Second
 
 // CheckpointDue reports whether a checkpoint round should start. A round is due after damage, a rollback or an
 // abandoned round, or when the journal is larger than both minBytes and the given percentage of the last round's total
-// size. What that round has kept for arriving shards does not count, because the next round may have to keep it too. A
-// percent of 0 disables the size trigger. No round is due while one is running, or within checkpointRetryDelay of the
-// start of a failed one.
+// size. What that round has kept for arriving shards or for RetainLog does not count, because the next round may have
+// to keep it too. A percent of 0 disables the size trigger. No round is due while one is running, or within
+// checkpointRetryDelay of the start of a failed one.
 func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	st := s.Stats()
 	if st.Running || st.Err != nil && !errors.Is(st.Err, ErrDamaged) && time.Since(st.Started) < checkpointRetryDelay {
 		return false
 	}
 	s.checkpoints.mu.Lock()
-	owed, kept := s.checkpoints.owed, s.checkpoints.kept
+	owed, start, arrivalsFrom := s.checkpoints.owed, s.checkpoints.lastStart, s.checkpoints.arrivalsFrom
 	s.checkpoints.mu.Unlock()
+	kept := int64(start - min(arrivalsFrom, s.retainedOffset()))
 	return owed || s.Damaged() || percent > 0 && s.Bytes()-kept > max(minBytes, st.Bytes/100*percent)
 }
 
@@ -70,7 +72,7 @@ func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 var ErrRunning = errors.New("a checkpoint is already in progress")
 
 // Checkpoint takes a checkpoint of each shard and copy on this node in turn, while the shards keep serving. It then
-// removes the journal up to the start of the round, or of the oldest Arrival if that is earlier. If some shard cannot
+// removes the journal up to the start of the round, except for what an Arrival or RetainLog needs. If some shard cannot
 // be covered, the round is abandoned: it has no effect, and CheckpointDue asks for another. copies is nil if the node
 // has none. commandCount is used as shard.SnapshotOptions.CommandCount.
 func (s *Store) Checkpoint(
@@ -90,7 +92,7 @@ func (s *Store) Checkpoint(
 	state.stats.Running, state.stats.Started = true, start
 	state.stats.Rounds++
 	state.mu.Unlock()
-	kept, err := s.checkpointAll(ctx, r)
+	offset, err := s.checkpointAll(ctx, r)
 	state.mu.Lock()
 	defer state.mu.Unlock()
 	if errors.Is(err, errNotCovered) {
@@ -100,7 +102,8 @@ func (s *Store) Checkpoint(
 	state.stats.Running, state.stats.Duration, state.stats.Err = false, time.Since(start), err
 	state.owed = false
 	if err == nil {
-		state.stats.Bytes, state.stats.Keys, state.stats.Failures, state.kept = 0, 0, 0, kept
+		state.stats.Bytes, state.stats.Keys, state.stats.Failures = 0, 0, 0
+		state.lastStart, state.arrivalsFrom = offset, r.neededFrom
 		for _, c := range r.written {
 			state.stats.Bytes += c.size
 			if c.role == rolePrimary {
@@ -113,8 +116,8 @@ func (s *Store) Checkpoint(
 	return err
 }
 
-// checkpointAll carries out a round. It returns the number of bytes from before the round that stay in the journal.
-func (s *Store) checkpointAll(ctx context.Context, r *round) (kept int64, err error) {
+// checkpointAll carries out a round. It returns the offset at which the round began.
+func (s *Store) checkpointAll(ctx context.Context, r *round) (uint64, error) {
 	rebuilding := s.Damaged()
 	s.checkpoints.rebuilding = rebuilding
 	begin := s.rotate
@@ -147,14 +150,15 @@ func (s *Store) checkpointAll(ctx context.Context, r *round) (kept int64, err er
 	// If a shard has left this node, its Closed record must be durable before its checkpoint is removed.
 	s.log.Flush()
 	if rebuilding {
-		return 0, s.finishRebuild(&neededFiles{names, start})
+		return start, s.finishRebuild(&neededFiles{names, start})
 	}
 	if err := s.SyncTo(s.Offset()); err != nil {
 		return 0, err
 	}
-	s.checkpoints.setNeeded(&neededFiles{names, r.neededFrom})
+	keptFrom := min(r.neededFrom, s.retainedOffset())
+	s.checkpoints.setNeeded(&neededFiles{names, keptFrom})
 	if err := s.removeOldCheckpoints(names); err != nil {
 		return 0, err
 	}
-	return int64(start - r.neededFrom), s.removeSegments(r.neededFrom)
+	return start, s.removeSegments(keptFrom)
 }

@@ -132,7 +132,9 @@ type loader struct {
 	truncated   int64
 	progress    progress
 
-	conditionText string // see conditionFile
+	readableFrom    uint64 // see Store.readableFrom
+	checkpointBytes int64  // the total size of the checkpoints
+	conditionText   string // see conditionFile
 }
 
 // loadedShard is a shard whose checkpoint has been loaded.
@@ -140,6 +142,7 @@ type loadedShard struct {
 	*replay.Data
 	epoch uint64
 	id    checkpointID
+	size  int64 // of the file's frames
 }
 
 // load reads the named files into restored. It returns errStartOver if it has learned of a rollback too late.
@@ -210,7 +213,7 @@ func (l *loader) readCheckpoints() error {
 			if err != nil {
 				errs = append(errs, err)
 			} else {
-				l.loaded = append(l.loaded, s)
+				l.loaded, l.checkpointBytes = append(l.loaded, s), l.checkpointBytes+s.size
 			}
 		})
 	}
@@ -256,7 +259,7 @@ func (l *loader) readCheckpoint(id checkpointID) (*loadedShard, error) {
 		meta.Offset != id.offset {
 		return nil, incompleteCheckpoint(f, err)
 	}
-	s.epoch = meta.Epoch
+	s.epoch, s.size = meta.Epoch, f.offset-int64(magicBytes)
 	s.KS.Advance(meta.Time)
 	return s, nil
 }
@@ -376,7 +379,7 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 		return false, err
 	}
 	defer f.close()
-	f.retain = true
+	f.retain, seg.position = true, l.position
 	for err == nil {
 		var next framing.Frame
 		if next, err = f.next(); err != nil {
@@ -415,6 +418,9 @@ func (l *loader) readEntry(r *replay.Replay, e *Entry, offset uint64) error {
 	case e.start() < l.position:
 		return errors.New("log positions are not increasing")
 	default:
+		if e.start() > l.position { // The earlier records have been removed.
+			l.readableFrom = e.start()
+		}
 		l.position = e.Position
 	}
 	if ok, err := l.admit(e, offset); !ok {

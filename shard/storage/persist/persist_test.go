@@ -41,6 +41,7 @@ type node struct {
 	// restoredPrepared counts the prepared transactions that the shards have restored.
 	restoredPrepared int
 	limits           map[topology.IncarnationID]uint64 // see Options.Limits
+	shortOfSpace     bool                              // see availableBytes
 }
 
 type recordBatch struct {
@@ -50,7 +51,7 @@ type recordBatch struct {
 
 func (n *node) options(fs vfs.FS) persist.Options {
 	return persist.Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler),
-		Policy: persist.Always, SegmentSize: 20_000, Limits: n.limits}
+		Policy: persist.Always, SegmentSize: 20_000, Limits: n.limits, AvailableBytes: n.availableBytes}
 }
 
 // start starts the node from the contents of its disk.

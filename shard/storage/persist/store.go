@@ -72,6 +72,8 @@ type Options struct {
 	Limits map[topology.IncarnationID]uint64
 	// KeepTornWrite makes Open fail with ErrTornWrite instead of truncating the journal.
 	KeepTornWrite bool
+	// AvailableBytes, if not nil, returns the free space on the disk of FS.
+	AvailableBytes func() int64
 	// SegmentSize is the size in bytes at which the journal starts a new segment. Zero means segmentBytes.
 	SegmentSize int64
 }
@@ -82,7 +84,8 @@ type Store struct {
 	log         *changelog.Log
 	reader      *changelog.Reader
 	policy      atomic.Int32
-	full        atomic.Bool // the disk cannot accept the log at the moment
+	full        atomic.Bool   // the disk cannot accept the log at the moment
+	retained    atomic.Uint64 // see RetainLog
 	syncer      syncer
 	checkpoints checkpointState
 	condition   conditionFile
@@ -102,12 +105,15 @@ type Store struct {
 	// doubtsSpace is set from a failure to start a segment until a preallocation succeeds. A full disk is then reported
 	// at once, while the preallocated space still allows a switchover.
 	doubtsSpace bool
+	// readableFrom is the position after the last part of the node's own log that has been found missing or unreadable.
+	readableFrom uint64
 }
 
 // segment is one file of the journal.
 type segment struct {
-	start uint64
-	size  int64
+	start    uint64
+	size     int64
+	position uint64 // where the node's own log ended when the segment began
 	// arrivals lists the arrivals that this Store has started in the segment, each with the position of its start.
 	arrivals []Arrival
 }
@@ -134,7 +140,9 @@ func start(l *loader, id uint64) (*Store, error) {
 	opts := l.opts
 	opts.SegmentSize = cmp.Or(opts.SegmentSize, segmentBytes)
 	s := &Store{opts: opts, log: opts.Log, segments: l.segments, end: l.end, openedAt: l.end, position: l.position}
-	s.checkpoints.owed = len(l.rollbacks) > 0
+	s.checkpoints.owed, s.checkpoints.stats.Bytes = len(l.rollbacks) > 0, l.checkpointBytes
+	s.readableFrom = l.readableFrom
+	s.retained.Store(RetainNothing)
 	s.policy.Store(int32(opts.Policy))
 	s.condition.reset(l.conditionText, opts.BootID)
 	if err := s.startSegment(); err != nil {
@@ -189,7 +197,7 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 func (s *Store) startSegment() error {
 	s.writeTimer.begin()
 	defer s.writeTimer.end()
-	next := segment{start: s.end}
+	next := segment{start: s.end, position: s.position}
 	f, err := s.opts.FS.Create(next.name())
 	if err != nil {
 		return err
