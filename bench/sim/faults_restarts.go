@@ -2,7 +2,11 @@ package sim
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 // The scenarios in this file check that a restart costs only what the node has missed.
@@ -11,6 +15,19 @@ var restartScenarios = []*Scenario{
 	{
 		Name: "restart-misses-writes", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{withoutFullSyncs(missWrites)}, clients: 3, faultCount: 1,
+	},
+	{
+		Name: "restart-loads-slowly", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", clients: 2,
+		faults: []fault{withoutFullSyncs(loadSlowly), voteWhileLoading, replaceStuckLoad}, faultCount: 1,
+	},
+	{
+		Name: "restart-loads-slowly-after-faults", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
+		faults:  []fault{withSlowLoads(anyOf(crashOne, crashAll, crashWhileStarting, blackout, gracefulRestart))},
+		clients: 4, faultCount: 1,
+	},
+	{
+		Name: "restart-loads-slowly-after-power-loss", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{withSlowLoads(anyOf(powerLossOne, powerLossTwo, powerLossAll))}, clients: 4, faultCount: 1,
 	},
 }
 
@@ -61,4 +78,64 @@ func (c *cluster) overflowBacklog(key string) {
 		c.request(m, "BGREWRITEAOF")
 	}
 	time.Sleep(c.between(0, 4*time.Second))
+}
+
+// delayReads makes each read of a machine's journal take d. A load reads each segment at least twice.
+func (c *cluster) delayReads(m *machine, d time.Duration) {
+	c.journal.event("make each read of the journal of %s take %v", m, d)
+	m.disk.SetFail(func(op, path string) error {
+		if op == "read" && strings.Contains(path, "data/data/") && strings.HasSuffix(path, ".log") {
+			time.Sleep(d)
+		}
+		return nil
+	})
+}
+
+// withSlowLoads returns a fault that injects f while each node takes a different time to load.
+func withSlowLoads(f fault) fault {
+	return func(c *cluster) {
+		c.insist(c.running()[0], "CONFIG", "SET", "replace-after", "3")
+		for _, m := range c.machines {
+			c.delayReads(m, c.between(0, 4*time.Second))
+		}
+		f(c)
+	}
+}
+
+// beginSlowLoad restarts a node gracefully, and returns it once the status shows that it is loading. Each of its reads
+// takes d, and replace-after is shorter than that.
+func (c *cluster) beginSlowLoad(d time.Duration) (loading *machine, others []*machine) {
+	nodes := c.shuffled()
+	loading, others = nodes[0], nodes[1:]
+	c.insist(loading, "CONFIG", "SET", "replace-after", "3")
+	c.terminate(loading)
+	c.delayReads(loading, d)
+	c.restart(loading)
+	c.expectWait(others[0], loading, "loading")
+	c.expectWait(loading, loading, "loading")
+	return loading, others
+}
+
+func loadSlowly(c *cluster) { c.beginSlowLoad(6 * time.Second) }
+
+// voteWhileLoading crashes one of three nodes while another is loading. The third must keep its quorum.
+func voteWhileLoading(c *cluster) {
+	loading, others := c.beginSlowLoad(8 * time.Second)
+	c.crash(others[0])
+	time.Sleep(6 * time.Second)
+	if status, err := c.status(others[1]); err != nil || !status.Quorum || !status.WaitOf(loading.name).Loading() {
+		c.journal.fail(fmt.Errorf("while %s loads, %s reports %+v and the error %v", loading, others[1], status, err))
+	}
+	c.restart(others[0])
+}
+
+// replaceStuckLoad expects the cluster to stop waiting for a node whose load does not advance.
+func replaceStuckLoad(c *cluster) {
+	loading, others := c.beginSlowLoad(45 * time.Second)
+	time.Sleep(40 * time.Second)
+	status, err := c.status(others[0])
+	if err != nil || slices.ContainsFunc(status.Shards, func(s control.ShardStatus) bool { return s.UnderReplicated }) {
+		c.journal.fail(fmt.Errorf("%s has not been replaced: got %+v and the error %v", loading, status, err))
+	}
+	loading.disk.SetFail(nil)
 }

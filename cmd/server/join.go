@@ -17,7 +17,6 @@ import (
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/member"
 	"github.com/troupedb/troupe/gateway/node/users"
-	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // loadingReplyDelay is how long startup may take before the node begins answering clients with LOADING. Most nodes
@@ -101,10 +100,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 		Dir: c.Dir, Files: cfg.Disk, MemoryLog: c.memoryLog, AllowEphemeral: c.AllowEphemeral || c.rejoining,
 	}
 	if n.storage.Durable() {
-		err := n.storage.Restore(cfg.Progress, n.Server.Admission.SetDiskFull)
-		if errors.Is(err, persist.ErrCorrupt) {
-			storage.Unreadable = &cluster.UnreadableData{Err: err, Salvage: n.storage.Salvage}
-		} else if err != nil {
+		if err := n.storage.Lock(ctx, n.Server.Admission.SetDiskFull); err != nil {
 			l.Close()
 			return err
 		}

@@ -160,8 +160,13 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 		return err
 	}
 	origin, _ := c.store.origin()
-	if u := c.opts.Unreadable; u != nil && origin == "" { // Only a catalog can show that the data is not needed.
-		return u.Err
+	if origin == "" { // Without a catalog, the node has no vote, and its data decides which clusters it may join.
+		if err := c.joiner.load(); err != nil {
+			return err
+		}
+		if c.joiner.unreadable != nil { // Only a catalog can show that the data is not needed.
+			return c.joiner.unreadable
+		}
 	}
 	if c.data.isOrphan() {
 		origin = c.self.id.Cluster
@@ -215,6 +220,7 @@ func (c *Cluster) handleMessages() {
 	t.Handle(kindHeartbeatAck, c.lease.handleAck)
 	t.Handle(kindUnreachable, c.proposer.handleUnreachable)
 	t.Handle(kindUnreadable, c.reports.handleUnreadable)
+	t.Handle(kindLoading, c.reports.handleLoading)
 	t.Handle(kindSuspect, c.leader.handleSuspect)
 }
 

@@ -17,23 +17,14 @@ import (
 // A node's shard data and its catalog log are judged separately. A node whose data is unreadable keeps its vote, and
 // one whose log is unreadable keeps its data. Nothing is given up until a quorum has shown that it is not needed.
 
-// UnreadableData describes shard data that is too damaged to be loaded.
-type UnreadableData struct {
-	// Err says what is damaged and what an operator can do. Start returns it if the cluster needs the data.
-	Err error
-	// Salvage discards what is unreadable, and loads the rest into Options.Disk.
-	Salvage func() error
-}
-
 // salvageWhenSpared waits until replicas have taken over the shards of a node with unreadable data, and then salvages
 // that data, which can serve as a stale copy. It fails without changing any file if a shard has no replica, because an
 // operator may be able to restore what is missing.
 func (j *joiner) salvageWhenSpared(ctx context.Context) error {
-	u := j.opts.Unreadable
-	if u == nil || j.salvaged {
+	if j.unreadable == nil {
 		return nil
 	}
-	j.opts.Logger.Warn("data directory is damaged; checking whether replicas can take over", "error", u.Err)
+	j.opts.Logger.Warn("data directory is damaged; checking whether replicas can take over", "error", j.unreadable)
 	for {
 		changed := j.store.nextChange()
 		current := j.raft.confirmQuorum(ctx) == nil
@@ -41,16 +32,12 @@ func (j *joiner) salvageWhenSpared(ctx context.Context) error {
 		onlyHere := func(a topology.Assignment) bool { return a.Primary == topo.Self && a.Replicas().Len() == 0 }
 		switch {
 		case slices.ContainsFunc(topo.Assignments, onlyHere), j.net.recoveredClusterNode() != nil:
-			return u.Err
+			return j.unreadable
 		case current && topo.ShardCount(topo.Self) == 0:
-			j.salvaged = true
-			return u.Salvage()
+			j.unreadable = nil
+			return j.withProgress(j.opts.Disk.Salvage)
 		}
-		if addr := j.raft.leaderAddr(); addr != "" {
-			j.net.transport.Send(addr, kindUnreadable, nil)
-		} else {
-			j.proposer.reports.handleUnreadable(transport.From{ID: j.self.id.ID}, nil)
-		}
+		j.tellLeader(kindUnreadable, nil, j.proposer.reports.handleUnreadable)
 		j.progress("the data in --dir is damaged: waiting for replicas to take over this node's shards. Start the " +
 			"other nodes. If that is not possible, stop this node and follow the advice in its log")
 		if err := j.wait(ctx, changed, j.opts.leaseNow()+progressInterval.Milliseconds()); err != nil {

@@ -100,3 +100,9 @@ func commitMove(ctx context.Context, proposer *node, topo *topology.Topology, sh
 	}
 	_ = proposer.EndMove(ctx, shard, begun.MoveID, true)
 }
+
+func (d *fakeDisk) Load() error { return nil }
+
+func (d *fakeDisk) Salvage() error { return errors.ErrUnsupported }
+
+func (d *fakeDisk) LoadProgress() catalog.LoadProgress { return catalog.LoadProgress{} }

@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/consensus/wal"
+	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -95,6 +96,8 @@ type nodeDir struct {
 	dropLogOnClose atomic.Bool
 	// logSetAside is set from the discovery of an unreadable log until the cluster has admitted the new Raft ID.
 	logSetAside atomic.Bool
+	// dataLoaded is set once Options.Disk has been loaded, except while it is being loaded again.
+	dataLoaded atomic.Bool
 
 	mu    syncutil.LongMutex // held while the identity file is written, or lock is renewed
 	saved identity           // what the identity file should contain
@@ -121,13 +124,31 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 				"move that directory away to rejoin with a new log, and keep the rest of --dir, which holds the keys",
 				filepath.Join(opts.Dir, catalogDir), err)
 	}
-	hasData := opts.Unreadable != nil || opts.Disk != nil && len(opts.Disk.StoredShards()) > 0
-	if id, err = nd.loadIdentity(hasData); err != nil {
+	hasData, err := nd.hasUnidentifiedData(opts.Disk)
+	if err == nil {
+		id, err = nd.loadIdentity(hasData)
+	}
+	if err != nil {
 		nd.close()
 		return id, nil, err
 	}
 	nd.saved = id
 	return id, nd, nil
+}
+
+// hasUnidentifiedData reports whether the directory has shard data but no valid identity. It loads the data only if the
+// identity is not valid.
+func (nd *nodeDir) hasUnidentifiedData(disk Disk) (bool, error) {
+	id, err := nd.readIdentity()
+	if disk == nil || err == nil && id.ID != "" && (id.Cluster == "" || id.Ranges.Slots != nil) {
+		return false, nil
+	}
+	err = disk.Load()
+	if errors.Is(err, persist.ErrCorrupt) {
+		return true, nil
+	}
+	nd.dataLoaded.Store(true)
+	return len(disk.StoredShards()) > 0, err
 }
 
 // MemoryLog is the catalog log of a node that has no directory. The zero value is an empty log.

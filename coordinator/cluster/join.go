@@ -43,10 +43,11 @@ type joiner struct {
 
 	progress func(status string) // reports what the node is waiting for
 	previous previousRun
-	salvaged bool // Options.Unreadable has been dealt with
+	// unreadable is the error of Disk.Load for corrupt data that has not been salvaged yet, or nil.
+	unreadable error
 	// discardedRaftID is the Raft ID of the outdated log that this incarnation has discarded, or 0.
 	discardedRaftID uint64
-	// currentWait is what the leader has last told this node to wait for, or nil.
+	// currentWait is what the node is waiting for, or nil. That is its disk, or what the leader has last told it.
 	currentWait atomic.Pointer[catalog.JoinWait]
 	// leaving prevents the node from rejoining automatically.
 	leaving atomic.Bool
@@ -57,6 +58,9 @@ func (j *joiner) joinOrBootstrap(ctx, searchCtx context.Context) error {
 	for {
 		bootstrap, err := j.discovery.run(ctx, searchCtx)
 		if err != nil {
+			return err
+		}
+		if err := j.load(); err != nil {
 			return err
 		}
 		if err := j.salvageWhenSpared(ctx); err != nil {
@@ -114,7 +118,7 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 			}
 			err = j.wait(ctx, changed, step.Until)
 		case join.RollBack:
-			err = j.data.rollBack(step.Limits)
+			err = j.withProgress(func() error { return j.data.rollBack(step.Limits) })
 		case join.MoveAside:
 			err = j.moveDataAside()
 		case join.Joined:

@@ -14,7 +14,7 @@ type PendingNode struct{ c *Cluster }
 // Topology returns the last topology that the previous incarnation saw, or nil if there is none. If the catalog log is
 // lost, the topology is reconstructed from the shards on disk.
 func (p PendingNode) Topology() *topology.Topology {
-	if !p.c.data.isOrphan() {
+	if p.c.data.isLoading() || !p.c.data.isOrphan() {
 		return p.c.Topology()
 	}
 	self := p.c.net.selfMember().Member

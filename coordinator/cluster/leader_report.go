@@ -158,7 +158,7 @@ func (rs *reports) leaderReport() (r Report) {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		r.Keys = slices.Repeat([]int64{Unknown}, s.Shards())
-		r.Waits, r.Density, r.Slow = rs.waiting.Waits(s, rs.opts.leaseNow()), rs.density, rs.slow
+		r.Waits, r.Density, r.Slow = rs.waiting.Waits(s, &rs.loads, rs.opts.leaseNow()), rs.density, rs.slow
 		for _, m := range s.Members() {
 			for _, k := range rs.loads.Keys(s, m.Number) {
 				r.Keys[k.Shard] = k.Keys

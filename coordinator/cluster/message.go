@@ -37,6 +37,7 @@ const (
 	kindUnreachable   // member to leader: a troupev1.Suspicion about a node whose peer port it cannot reach
 	kindPortCheck     // request from the leader: a troupev1.PortCheck
 	kindUnreadable    // member to leader: the sender has restarted, but cannot load its data
+	kindLoading       // member to leader: a troupev1.LoadProgress
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.
@@ -311,7 +312,7 @@ func parseResult(b []byte) (catalog.Result, error) {
 func encodeJoinWait(w *catalog.JoinWait) *troupev1.JoinWait {
 	m := &troupev1.JoinWait{
 		Node: truncate(w.Node, catalog.MaxText), Shards: uint32(w.Shards), Reason: uint32(w.Reason),
-		Elapsed: w.Elapsed, Limit: w.Limit,
+		Elapsed: w.Elapsed, Limit: w.Limit, Loaded: encodeLoadProgress(w.Loaded),
 	}
 	for _, name := range w.For {
 		m.Awaited = append(m.Awaited, truncate(name, catalog.MaxText))
@@ -323,7 +324,7 @@ func (v *validator) joinWait(m *troupev1.JoinWait) catalog.JoinWait {
 	w := catalog.JoinWait{
 		Node: v.text(m.Node, catalog.MaxText), Shards: v.below(m.Shards, catalog.MaxShards+1),
 		Reason:  catalog.WaitReason(v.below(m.Reason, int(catalog.NumWaitReasons))),
-		Elapsed: v.count(m.Elapsed), Limit: v.count(m.Limit),
+		Elapsed: v.count(m.Elapsed), Limit: v.count(m.Limit), Loaded: v.loadProgress(m.Loaded),
 	}
 	v.require(len(m.Awaited) <= catalog.MaxMembers)
 	for _, name := range m.Awaited {

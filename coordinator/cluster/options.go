@@ -67,8 +67,6 @@ type Storage struct {
 	Files vfs.Disk
 	// Disk persists the node's shards. If it is nil, they are lost when the process stops. Disk requires Dir.
 	Disk Disk
-	// Unreadable is set if Disk could not load its data, and is empty for that reason.
-	Unreadable *UnreadableData
 	// AllowEphemeral lets a data node without a Disk join a cluster in which other data nodes have one.
 	AllowEphemeral bool
 	// MemoryLog is the result of Cluster.MemoryLog for the previous incarnation, if that ran in the same process.
@@ -77,6 +75,13 @@ type Storage struct {
 
 // Disk gives a joining node access to the shard data that its previous incarnation left behind.
 type Disk interface {
+	// Load reads the data, which may take minutes. The disk appears empty until then, and also after an error. If that
+	// wraps persist.ErrCorrupt, it says what is damaged and what an operator can do.
+	Load() error
+	// Salvage discards what Load has found to be corrupt, and loads the rest.
+	Salvage() error
+	// LoadProgress returns how much Load, Salvage and RollBack have read together. It does not block.
+	LoadProgress() catalog.LoadProgress
 	// ID returns the data directory's random, nonzero ID, which distinguishes the directory from an empty replacement.
 	ID() uint64
 	// StoredShards returns the shards that are currently on disk, each at most once.

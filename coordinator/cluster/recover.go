@@ -175,6 +175,9 @@ func (rc *recoverer) handleRecover(ctx context.Context, _ transport.From, cluste
 
 // recovered returns the state that a recovery would turn the given snapshot into.
 func (rc *recoverer) recovered(snapshot []byte) (*catalog.State, error) {
+	if rc.data.isLoading() {
+		return nil, errLoading
+	}
 	next, restart := catalog.New(), catalog.RestartInfo{}
 	if err := next.Restore(snapshot); err != nil {
 		return nil, err

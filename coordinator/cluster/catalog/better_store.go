@@ -56,6 +56,9 @@ func (w *WaitingJoins) awaitBetterStore(s *State, node *waitingNode, v View) *Jo
 		node.replicaWait, node.resumed = stopwatch{}, false
 		return nil
 	}
+	if slices.ContainsFunc(replicas, v.Loads.isLoading) {
+		node.replicaWait = stopwatch{}
+	}
 	condition, elapsed := m.StoreCondition(join), node.replicaWait.elapsed(v.Now)
 	reason, limit := DamagedAwaitsReplica, int64(0)
 	switch {

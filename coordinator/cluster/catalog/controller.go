@@ -175,6 +175,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	if s.clusterID == "" {
 		return nil
 	}
+	v.Loads.expireLoading(v.Now)
 	c.observe(s, v)
 	c.moves.observe(s, v)
 	c.splits.observe(s, v.Now)

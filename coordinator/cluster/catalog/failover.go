@@ -59,7 +59,7 @@ func (c *Controller) failoverActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		isDue := func(replica *Member) bool {
-			return m.keptRunning(replica) || c.hasWaitedForPrimary(s, replica, v.Now) || v.Loads.isUnreadable(m)
+			return m.keptRunning(replica) || c.hasWaitedForPrimary(s, v, replica, m) || v.Loads.isUnreadable(m)
 		}
 		if candidates := v.readyCandidates(s, m, s.candidates(m, isDue)); s.canReplace(m, candidates) {
 			// The description includes the version. If the version changes, the next attempt is then not suppressed as

@@ -174,7 +174,7 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if since, down := c.downSince[m.RaftID]; down &&
-			(v.Now-since >= 1000*s.replaceAfterSeconds() || m.BadDisk || s.blocksHandoff(m)) {
+			(v.waitedFor(m, since) >= 1000*s.replaceAfterSeconds() || m.BadDisk || s.blocksHandoff(m)) {
 			actions = append(actions, Propose{
 				NewGracefulRestart(m, true, v.At), fmt.Sprint("stop waiting for member ", m.Number, " to restart"),
 			})

@@ -52,6 +52,7 @@ type Loads struct {
 	speeds    map[topology.MemberNumber]speedReport
 	// unreadable holds, for each member, the last incarnation whose data has turned out to be unreadable.
 	unreadable map[topology.MemberNumber]uint64
+	loading    map[topology.MemberNumber]*loadingReport
 }
 
 // speedReport holds what a member has reported about its own speed and that of others.

@@ -24,6 +24,10 @@ func (s *State) placementCluster(loads *Loads) placement.Cluster {
 			Capacity: r.capacity(), Limit: r.MaxMemory, Evicts: r.Evicts, DiskFull: r.DiskFull,
 			Avoid: loads.unusableBy(m.Number),
 		}
+		// The repair after a failover does not wait for the failed member, whose copies are out of date.
+		if isDown(m) && m.Incarnation != 0 && !m.Leaving && loads.isLoading(m) {
+			member.Restarting = true
+		}
 		if s.isQuarantined(m) && !m.Leaving {
 			member.State, member.Restarting, member.Forced = max(m.State, topology.Leaving), false, false
 		}

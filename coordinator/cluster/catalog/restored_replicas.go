@@ -93,8 +93,8 @@ func (m *Member) successorsAtJoin(e *troupev1.CatalogJoin) func(*Member) bool {
 	return func(*Member) bool { return true }
 }
 
-// hasWaitedForPrimary reports whether replica has been up for RestoredReplicaDelay.
-func (c *Controller) hasWaitedForPrimary(s *State, replica *Member, now int64) bool {
+// hasWaitedForPrimary reports whether replica has been up for RestoredReplicaDelay, without primary loading.
+func (c *Controller) hasWaitedForPrimary(s *State, v View, replica, primary *Member) bool {
 	since, up := c.upSince[replica.Incarnation]
-	return up && (now-since)/1000 >= RestoredReplicaDelay(s.replaceAfterSeconds())
+	return up && v.waitedFor(primary, since)/1000 >= RestoredReplicaDelay(s.replaceAfterSeconds())
 }

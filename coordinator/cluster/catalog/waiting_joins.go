@@ -33,6 +33,10 @@ const (
 	HeldForPeers WaitReason = iota
 	// HeldForRollback means that a node has lost power, and that a rollback follows once all nodes are marked down.
 	HeldForRollback
+	// HeldForLoad means that nodes that are still loading decide whether the cluster rolls back.
+	HeldForLoad
+	// Loading means that the node is reading its store, and has not asked to join yet.
+	Loading
 	// NameInUse means that a new node has the name of a member that is down, and whose disk may still be needed.
 	NameInUse
 	// LostTailAwaitsReplica, DamagedAwaitsReplica and EmptyAwaitsReplica mean that a replica that is down may have
@@ -49,7 +53,8 @@ const (
 // String returns the name of the reason in JSON.
 func (r WaitReason) String() string {
 	return [NumWaitReasons]string{
-		"awaiting_peers", "awaiting_rollback", "name_in_use", "lost_tail", "damaged", "empty", "stale_copy",
+		"awaiting_peers", "awaiting_rollback", "awaiting_load", "loading", "name_in_use",
+		"lost_tail", "damaged", "empty", "stale_copy",
 	}[r]
 }
 
@@ -65,6 +70,7 @@ type JoinWait struct {
 	// Elapsed is how long the node has waited, and Limit is when the wait ends in any case, or 0 if it does not. Both
 	// are in milliseconds.
 	Elapsed, Limit int64
+	Loaded         LoadProgress // set if Reason is Loading
 }
 
 // waitingNode is a data node that has recently asked to join, and has not been admitted.
@@ -145,9 +151,15 @@ func (w *WaitingJoins) AwaitName(s *State, join *troupev1.CatalogJoin, now int64
 	}
 }
 
-// Waits returns the waits of the nodes that are being refused, ordered by name.
-func (w *WaitingJoins) Waits(s *State, now int64) (waits []JoinWait) {
+// Waits returns the waits of the nodes that are loading or are being refused, ordered by name. loads may be nil.
+func (w *WaitingJoins) Waits(s *State, loads *Loads, now int64) (waits []JoinWait) {
 	w.expire(s, now)
+	for _, m := range w.loadingMembers(s, loads) {
+		r := loads.loadingOf(m)
+		waits = append(waits, JoinWait{
+			Node: m.Name, Shards: s.ShardCount(m.Number), Reason: Loading, Elapsed: now - r.began, Loaded: r.latest,
+		})
+	}
 	for _, node := range w.nodes {
 		if node.wait != nil {
 			waits = append(waits, *node.wait)
@@ -213,20 +225,25 @@ func (w *WaitingJoins) hold(s *State, node *waitingNode, v View) (rollback *Entr
 		node.hold = stopwatch{}
 		return nil, nil
 	}
-	elapsed, reason, awaited := node.hold.elapsed(v.Now), HeldForPeers, undecided
+	elapsed, reason, awaited, rollsBack := node.hold.elapsed(v.Now), HeldForPeers, undecided, false
 	switch {
 	case s.find(func(m *Member) bool { return w.joinOf(m) != nil && s.mayNeedRollback(m, w.joinOf(m)) }) != nil:
 		reason = HeldForRollback
 		// A member that gossip still sees may be marked down only because the catalog had no leader. It may have
 		// acknowledged writes after the recovery point.
 		awaited = s.dataNodesWhere(func(m *Member) bool { return m.State != topology.Down || v.incarnationAlive(m) })
-		if len(awaited) == 0 && !w.intactStoresHaveAllShards(s) {
-			return s.newRollback(), s.newJoinWait(node, reason, nil, elapsed, maxHold)
-		}
+		rollsBack = len(awaited) == 0 && !w.intactStoresHaveAllShards(s)
 	case len(undecided) == 0:
 		awaited = w.membersThatMayHaveLostPower(s, &point)
 	}
-	if len(awaited) == 0 || elapsed >= maxHold {
+	switch loading := w.loadingMembers(s, v.Loads); {
+	case len(awaited) == 0 && !rollsBack:
+		return nil, nil
+	case len(loading) > 0: // Their stores may make a rollback unnecessary, or show that one is needed.
+		return nil, s.newJoinWait(node, HeldForLoad, loading, elapsed, 0)
+	case rollsBack:
+		return s.newRollback(), s.newJoinWait(node, reason, nil, elapsed, maxHold)
+	case elapsed >= maxHold:
 		return nil, nil
 	}
 	return nil, s.newJoinWait(node, reason, awaited, elapsed, maxHold)

@@ -54,7 +54,7 @@ func TestHoldEndsWhenAPrimaryHasNotLostPower(t *testing.T) {
 	l, a, b := newSilentLeader(t, s), restartEntry("a", RestartInfo{}), restartEntry("b", RestartInfo{})
 	l.expect(a, "awaiting_peers bc")
 	l.expect(b, "awaiting_peers c")
-	if waits := l.waiting.Waits(s, 0); len(waits) != 2 || waits[0].Shards != s.Shards() {
+	if waits := l.waiting.Waits(s, nil, 0); len(waits) != 2 || waits[0].Shards != s.Shards() {
 		t.Errorf("waits: %+v", waits)
 	}
 	apply(NewDown(s.ByID(id("c")), 0, nil, 1))

@@ -11,11 +11,17 @@ import (
 const maxNames = 4
 
 // Explain tells an operator which nodes a join waits for, what ends the wait, and what each outcome loses. The waiting
-// node and the cluster's status show the same text. It does not change as time passes, so it can be logged once.
-// flags, if not empty, direct the suggested command to another node.
+// node and the cluster's status show the same text. Unless the node is loading, the text does not change as time
+// passes, so it can be logged once. flags, if not empty, direct the suggested command to another node.
 func Explain(w *catalog.JoinWait, flags string) string {
 	awaited, limit := listNames(w.For), w.Limit/1000
 	switch {
+	case w.Reason == catalog.Loading:
+		return fmt.Sprintf("%s has loaded %s from its disk, and joins by itself when it has finished. Do not stop or "+
+			"remove it. replace-after does not run while the load advances.", w.Node, w.Loaded)
+	case w.Reason == catalog.HeldForLoad:
+		return fmt.Sprintf("No data node is up, so %s waits for %s to finish loading, to learn whether the cluster "+
+			"must roll back after a power failure. No action is needed.", w.Node, awaited)
 	case w.Reason.AwaitsReplica():
 		return explainReplicaWait(w, flags)
 	case w.Reason == catalog.NameInUse:

@@ -32,7 +32,7 @@ func (s *Storage) restoreDirectory() error {
 	return s.restoreFiles()
 }
 
-// Salvage loads what is readable of the data that Restore has found to be corrupt. If even that is inconsistent, it
+// Salvage loads what is readable of the data that Load has found to be corrupt. If even that is inconsistent, it
 // sets the directory aside and starts empty. The cluster must not depend on the data.
 func (s *Storage) Salvage() error {
 	damage, err := persist.Repair(s.fs, false)

@@ -81,7 +81,7 @@ func (s *Storage) replaceDirectory() (path string, fs *vfs.LockedDir, err error)
 func (s *Storage) RestartInfo() catalog.RestartInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.store == nil { // The data is unreadable.
+	if s.store == nil { // The data is unreadable, or is being loaded.
 		return catalog.RestartInfo{Condition: topology.StoreDamaged}
 	}
 	copies := &s.restored.Copies

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard"
@@ -24,7 +25,7 @@ import (
 )
 
 // Storage holds a node's change log and, if the node has a data directory, its journal and checkpoints. It is safe
-// for concurrent use once the node has joined a cluster, or once Restore has returned if it joins none.
+// for concurrent use once the node has joined a cluster.
 type Storage struct {
 	log           *changelog.Log
 	disk          vfs.Disk
@@ -49,6 +50,8 @@ type Storage struct {
 	overdue       atomic.Bool                         // the node has warned about the size of its journal
 	probing       atomic.Bool                         // Probe is using the disk
 	pruning       atomic.Bool                         // pruneSetAside is running, or has nothing left to do
+
+	loadedBytes, bytesToLoad atomic.Int64 // see LoadProgress
 
 	mu           syncutil.LongMutex
 	options      persist.Options
@@ -92,7 +95,7 @@ const (
 	setAsidePrefix = "data-set-aside-"
 )
 
-// NewStorage creates a node's change log. It does not open the data directory; see Restore.
+// NewStorage creates a node's change log. It does not open the data directory; see Lock.
 func NewStorage(o StorageOptions) (*Storage, error) {
 	s := &Storage{
 		disk: o.Disk, clock: o.Clock, logger: o.Logger, repairCommand: o.RepairCommand,
@@ -152,10 +155,9 @@ func errLogIgnored(dir string) error {
 		dir, filepath.Join(dir, dataDir))
 }
 
-// Restore opens and locks the data directory, loads its contents, and starts logging to it. progress receives
-// human-readable status messages. onDiskFull is passed on in persist.Options. After persist.ErrCorrupt, the storage is
-// empty until Salvage has succeeded.
-func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
+// Lock opens and locks the data directory. The storage is empty until Load or Salvage has succeeded. Loading fails once
+// ctx is done. onDiskFull is passed on in persist.Options.
+func (s *Storage) Lock(ctx context.Context, onDiskFull func(bool)) error {
 	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(s.disk, data) {
 		return fmt.Errorf(
 			"%s contains files that do not belong to Troupe: give the node its own directory with --dir", data)
@@ -175,9 +177,31 @@ func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 		AwaitRecoveryPoint: s.awaitPoint, RestoreDirectory: s.restoreDirectory,
 		AvailableBytes: func() int64 { return s.disk.Available(s.dir) },
 		BootID:         s.clock.BootID(), KeepTornWrite: s.keepTornWrite,
-		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
+		Progress: func(bytes int64) error {
+			s.loadedBytes.Add(bytes)
+			return ctx.Err()
+		},
 	}
-	return s.load(nil)
+	return nil
+}
+
+// Load implements cluster.Disk.
+func (s *Storage) Load() error { return s.load(nil) }
+
+// LoadProgress implements cluster.Disk.
+func (s *Storage) LoadProgress() catalog.LoadProgress {
+	return catalog.LoadProgress{Bytes: s.loadedBytes.Load(), Total: s.bytesToLoad.Load()}
+}
+
+// storedBytes returns the size of the files in the data directory. It ignores errors, which loading reports.
+func (s *Storage) storedBytes() (total int64) {
+	entries, _ := s.disk.ReadDir(filepath.Join(s.dir, dataDir))
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			total += info.Size()
+		}
+	}
+	return total
 }
 
 // UseReplicaAdvice tells an operator how to replace corrupt data without loss. It does not put the status command in
@@ -191,6 +215,7 @@ const UseReplicaAdvice = "If another node has a replica, no data needs to be los
 func (s *Storage) load(limits map[topology.IncarnationID]uint64) error {
 	o := s.options
 	o.FS, o.Policy, o.Limits = s.fs, s.Policy(), limits
+	s.bytesToLoad.Store(s.loadedBytes.Load() + s.storedBytes())
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
@@ -206,6 +231,7 @@ func (s *Storage) load(limits map[topology.IncarnationID]uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.store, s.restored = store, found
+	store.SetPolicy(s.Policy()) // The node may have learned the cluster's settings meanwhile.
 	if s.restored.TruncatedBytes > 0 {
 		s.logger.Warn("truncated an incomplete log tail left by a crash", "bytes", s.restored.TruncatedBytes)
 	}

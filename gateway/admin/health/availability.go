@@ -83,7 +83,7 @@ func checkUnavailableShards(c *Cluster) *Finding {
 	})
 	for _, n := range primaries[:min(len(primaries), maxDetailedNodes)] {
 		if st.WaitOf(n.Name) != nil { // checkWaitingNodes has the advice.
-			details = append(details, DisplayName(n)+" has restarted, and is waiting to join the cluster.")
+			details = append(details, DisplayName(n)+" has restarted, but has not joined the cluster yet.")
 			f.Reasons = append(f.Reasons, "node_waiting")
 			continue
 		}
@@ -207,6 +207,10 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	stopped := selectNodes(st, func(n *control.NodeStatus) bool { return n.Restarting && !n.BadDisk && n.Shards == 0 })
 	if len(stopped) == 0 || !st.Quorum {
 		return nil
+	}
+	if !slices.ContainsFunc(stopped, func(n *control.NodeStatus) bool { return st.WaitOf(n.Name) == nil }) {
+		return warning("node_restarting", namesAre(stopped)+" restarting."+dataSummary(c),
+			"Do not stop another node until the restart is complete.").about(stopped...)
 	}
 	f := warning("node_restarting", namesAre(stopped)+" stopped and expected to restart.",
 		"Restart "+joinNames(stopped)+". Other nodes are serving the keys.").about(stopped...)

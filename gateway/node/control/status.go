@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	"github.com/troupedb/troupe/gateway/node/stats"
 )
@@ -65,6 +66,9 @@ type WaitStatus struct {
 	// Resumable is set if TROUPE RESUME can end the wait.
 	Resumable bool `json:"resumable"`
 }
+
+// Loading reports whether the node is still reading its data. w may be nil.
+func (w *WaitStatus) Loading() bool { return w != nil && w.Reason == catalog.Loading.String() }
 
 // Resumable returns the wait of the node with the given name, or an error unless TROUPE RESUME can end it.
 func (st *ClusterStatus) Resumable(name string) (*WaitStatus, error) {

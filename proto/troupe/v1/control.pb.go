@@ -1051,6 +1051,7 @@ type JoinWait struct {
 	Awaited       [][]byte               `protobuf:"bytes,4,rep,name=awaited,proto3" json:"awaited,omitempty"`
 	Elapsed       int64                  `protobuf:"varint,5,opt,name=elapsed,proto3" json:"elapsed,omitempty"`
 	Limit         int64                  `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	Loaded        *LoadProgress          `protobuf:"bytes,7,opt,name=loaded,proto3" json:"loaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1127,6 +1128,66 @@ func (x *JoinWait) GetLimit() int64 {
 	return 0
 }
 
+func (x *JoinWait) GetLoaded() *LoadProgress {
+	if x != nil {
+		return x.Loaded
+	}
+	return nil
+}
+
+// LoadProgress is a catalog.LoadProgress.
+type LoadProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bytes         int64                  `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Total         int64                  `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoadProgress) Reset() {
+	*x = LoadProgress{}
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoadProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoadProgress) ProtoMessage() {}
+
+func (x *LoadProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoadProgress.ProtoReflect.Descriptor instead.
+func (*LoadProgress) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *LoadProgress) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *LoadProgress) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
 // LeaderReport is a cluster.Report.
 type LeaderReport struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -1147,7 +1208,7 @@ type LeaderReport struct {
 
 func (x *LeaderReport) Reset() {
 	*x = LeaderReport{}
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1220,7 @@ func (x *LeaderReport) String() string {
 func (*LeaderReport) ProtoMessage() {}
 
 func (x *LeaderReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1233,7 @@ func (x *LeaderReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderReport.ProtoReflect.Descriptor instead.
 func (*LeaderReport) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LeaderReport) GetHeartbeats() []*HeartbeatAge {
@@ -1259,7 +1320,7 @@ type SlowMember struct {
 
 func (x *SlowMember) Reset() {
 	*x = SlowMember{}
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1332,7 @@ func (x *SlowMember) String() string {
 func (*SlowMember) ProtoMessage() {}
 
 func (x *SlowMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1345,7 @@ func (x *SlowMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowMember.ProtoReflect.Descriptor instead.
 func (*SlowMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SlowMember) GetMember() uint32 {
@@ -1338,7 +1399,7 @@ type Density struct {
 
 func (x *Density) Reset() {
 	*x = Density{}
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1411,7 @@ func (x *Density) String() string {
 func (*Density) ProtoMessage() {}
 
 func (x *Density) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1424,7 @@ func (x *Density) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Density.ProtoReflect.Descriptor instead.
 func (*Density) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Density) GetCause() uint32 {
@@ -1427,7 +1488,7 @@ type MemberUsage struct {
 
 func (x *MemberUsage) Reset() {
 	*x = MemberUsage{}
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1439,7 +1500,7 @@ func (x *MemberUsage) String() string {
 func (*MemberUsage) ProtoMessage() {}
 
 func (x *MemberUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1452,7 +1513,7 @@ func (x *MemberUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberUsage.ProtoReflect.Descriptor instead.
 func (*MemberUsage) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MemberUsage) GetMember() uint32 {
@@ -1488,7 +1549,7 @@ type HeartbeatAge struct {
 
 func (x *HeartbeatAge) Reset() {
 	*x = HeartbeatAge{}
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1561,7 @@ func (x *HeartbeatAge) String() string {
 func (*HeartbeatAge) ProtoMessage() {}
 
 func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1574,7 @@ func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAge.ProtoReflect.Descriptor instead.
 func (*HeartbeatAge) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HeartbeatAge) GetMember() uint32 {
@@ -1552,7 +1613,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1625,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1638,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -1632,7 +1693,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +1705,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +1718,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Suspicion) GetPrimary() uint32 {
@@ -1679,7 +1740,7 @@ type PortCheck struct {
 
 func (x *PortCheck) Reset() {
 	*x = PortCheck{}
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1752,7 @@ func (x *PortCheck) String() string {
 func (*PortCheck) ProtoMessage() {}
 
 func (x *PortCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1765,7 @@ func (x *PortCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortCheck.ProtoReflect.Descriptor instead.
 func (*PortCheck) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PortCheck) GetSuspect() uint32 {
@@ -1731,7 +1792,7 @@ type IncarnationResponse struct {
 
 func (x *IncarnationResponse) Reset() {
 	*x = IncarnationResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[20]
+	mi := &file_troupe_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1804,7 @@ func (x *IncarnationResponse) String() string {
 func (*IncarnationResponse) ProtoMessage() {}
 
 func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[20]
+	mi := &file_troupe_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1817,7 @@ func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncarnationResponse.ProtoReflect.Descriptor instead.
 func (*IncarnationResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *IncarnationResponse) GetIncarnation() uint64 {
@@ -1778,7 +1839,7 @@ type LogPositionResponse struct {
 
 func (x *LogPositionResponse) Reset() {
 	*x = LogPositionResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[21]
+	mi := &file_troupe_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1790,7 +1851,7 @@ func (x *LogPositionResponse) String() string {
 func (*LogPositionResponse) ProtoMessage() {}
 
 func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[21]
+	mi := &file_troupe_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1803,7 +1864,7 @@ func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPositionResponse.ProtoReflect.Descriptor instead.
 func (*LogPositionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LogPositionResponse) GetRecoveries() uint64 {
@@ -1838,7 +1899,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[22]
+	mi := &file_troupe_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +1911,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[22]
+	mi := &file_troupe_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +1924,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MembershipResponse) GetIsMember() bool {
@@ -1894,7 +1955,7 @@ type RecoveryPointRequest struct {
 
 func (x *RecoveryPointRequest) Reset() {
 	*x = RecoveryPointRequest{}
-	mi := &file_troupe_v1_control_proto_msgTypes[23]
+	mi := &file_troupe_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +1967,7 @@ func (x *RecoveryPointRequest) String() string {
 func (*RecoveryPointRequest) ProtoMessage() {}
 
 func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[23]
+	mi := &file_troupe_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +1980,7 @@ func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryPointRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RecoveryPointRequest) GetStep() uint32 {
@@ -1970,7 +2031,7 @@ type RecoveryPointResponse struct {
 
 func (x *RecoveryPointResponse) Reset() {
 	*x = RecoveryPointResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[24]
+	mi := &file_troupe_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2043,7 @@ func (x *RecoveryPointResponse) String() string {
 func (*RecoveryPointResponse) ProtoMessage() {}
 
 func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[24]
+	mi := &file_troupe_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2056,7 @@ func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryPointResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RecoveryPointResponse) GetPosition() uint64 {
@@ -2036,7 +2097,7 @@ type KeyCounts struct {
 
 func (x *KeyCounts) Reset() {
 	*x = KeyCounts{}
-	mi := &file_troupe_v1_control_proto_msgTypes[25]
+	mi := &file_troupe_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2109,7 @@ func (x *KeyCounts) String() string {
 func (*KeyCounts) ProtoMessage() {}
 
 func (x *KeyCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[25]
+	mi := &file_troupe_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2122,7 @@ func (x *KeyCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCounts.ProtoReflect.Descriptor instead.
 func (*KeyCounts) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *KeyCounts) GetShards() []*CatalogKeys {
@@ -2169,14 +2230,18 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
 	"\x06needed\x18\x02 \x01(\x03R\x06needed\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x03R\x05limit\x12\x1b\n" +
-	"\tdisk_full\x18\x04 \x01(\bR\bdiskFull\"\x98\x01\n" +
+	"\tdisk_full\x18\x04 \x01(\bR\bdiskFull\"\xc9\x01\n" +
 	"\bJoinWait\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\rR\x06reason\x12\x18\n" +
 	"\aawaited\x18\x04 \x03(\fR\aawaited\x12\x18\n" +
 	"\aelapsed\x18\x05 \x01(\x03R\aelapsed\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\x03R\x05limit\"\xa3\x03\n" +
+	"\x05limit\x18\x06 \x01(\x03R\x05limit\x12/\n" +
+	"\x06loaded\x18\a \x01(\v2\x17.troupe.v1.LoadProgressR\x06loaded\":\n" +
+	"\fLoadProgress\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x03R\x05total\"\xa3\x03\n" +
 	"\fLeaderReport\x127\n" +
 	"\n" +
 	"heartbeats\x18\x01 \x03(\v2\x17.troupe.v1.HeartbeatAgeR\n" +
@@ -2267,7 +2332,7 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_troupe_v1_control_proto_goTypes = []any{
 	(*Envelope)(nil),              // 0: troupe.v1.Envelope
 	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
@@ -2281,23 +2346,24 @@ var file_troupe_v1_control_proto_goTypes = []any{
 	(*ProposalResult)(nil),        // 9: troupe.v1.ProposalResult
 	(*Shortage)(nil),              // 10: troupe.v1.Shortage
 	(*JoinWait)(nil),              // 11: troupe.v1.JoinWait
-	(*LeaderReport)(nil),          // 12: troupe.v1.LeaderReport
-	(*SlowMember)(nil),            // 13: troupe.v1.SlowMember
-	(*Density)(nil),               // 14: troupe.v1.Density
-	(*MemberUsage)(nil),           // 15: troupe.v1.MemberUsage
-	(*HeartbeatAge)(nil),          // 16: troupe.v1.HeartbeatAge
-	(*PlannedMove)(nil),           // 17: troupe.v1.PlannedMove
-	(*Suspicion)(nil),             // 18: troupe.v1.Suspicion
-	(*PortCheck)(nil),             // 19: troupe.v1.PortCheck
-	(*IncarnationResponse)(nil),   // 20: troupe.v1.IncarnationResponse
-	(*LogPositionResponse)(nil),   // 21: troupe.v1.LogPositionResponse
-	(*MembershipResponse)(nil),    // 22: troupe.v1.MembershipResponse
-	(*RecoveryPointRequest)(nil),  // 23: troupe.v1.RecoveryPointRequest
-	(*RecoveryPointResponse)(nil), // 24: troupe.v1.RecoveryPointResponse
-	(*KeyCounts)(nil),             // 25: troupe.v1.KeyCounts
-	(*CatalogPosition)(nil),       // 26: troupe.v1.CatalogPosition
-	(*CatalogRecoveryPoint)(nil),  // 27: troupe.v1.CatalogRecoveryPoint
-	(*CatalogKeys)(nil),           // 28: troupe.v1.CatalogKeys
+	(*LoadProgress)(nil),          // 12: troupe.v1.LoadProgress
+	(*LeaderReport)(nil),          // 13: troupe.v1.LeaderReport
+	(*SlowMember)(nil),            // 14: troupe.v1.SlowMember
+	(*Density)(nil),               // 15: troupe.v1.Density
+	(*MemberUsage)(nil),           // 16: troupe.v1.MemberUsage
+	(*HeartbeatAge)(nil),          // 17: troupe.v1.HeartbeatAge
+	(*PlannedMove)(nil),           // 18: troupe.v1.PlannedMove
+	(*Suspicion)(nil),             // 19: troupe.v1.Suspicion
+	(*PortCheck)(nil),             // 20: troupe.v1.PortCheck
+	(*IncarnationResponse)(nil),   // 21: troupe.v1.IncarnationResponse
+	(*LogPositionResponse)(nil),   // 22: troupe.v1.LogPositionResponse
+	(*MembershipResponse)(nil),    // 23: troupe.v1.MembershipResponse
+	(*RecoveryPointRequest)(nil),  // 24: troupe.v1.RecoveryPointRequest
+	(*RecoveryPointResponse)(nil), // 25: troupe.v1.RecoveryPointResponse
+	(*KeyCounts)(nil),             // 26: troupe.v1.KeyCounts
+	(*CatalogPosition)(nil),       // 27: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 28: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 29: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
 	6,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
@@ -2305,23 +2371,24 @@ var file_troupe_v1_control_proto_depIdxs = []int32{
 	5,  // 2: troupe.v1.Heartbeat.traffic:type_name -> troupe.v1.Traffic
 	3,  // 3: troupe.v1.Heartbeat.vitals:type_name -> troupe.v1.Vitals
 	4,  // 4: troupe.v1.Heartbeat.observations:type_name -> troupe.v1.Observation
-	26, // 5: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	27, // 5: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
 	11, // 6: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
 	10, // 7: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
-	16, // 8: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
-	7,  // 9: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
-	17, // 10: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
-	11, // 11: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
-	15, // 12: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
-	14, // 13: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
-	13, // 14: troupe.v1.LeaderReport.slow:type_name -> troupe.v1.SlowMember
-	27, // 15: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
-	28, // 16: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	12, // 8: troupe.v1.JoinWait.loaded:type_name -> troupe.v1.LoadProgress
+	17, // 9: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
+	7,  // 10: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
+	18, // 11: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
+	11, // 12: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
+	16, // 13: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
+	15, // 14: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
+	14, // 15: troupe.v1.LeaderReport.slow:type_name -> troupe.v1.SlowMember
+	28, // 16: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	29, // 17: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_control_proto_init() }
@@ -2336,7 +2403,7 @@ func file_troupe_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

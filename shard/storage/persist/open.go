@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -130,7 +129,6 @@ type loader struct {
 	rollbacks   rollbacks
 	pastLimit   map[topology.IncarnationID]bool // the logs whose entries are being skipped
 	truncated   int64
-	progress    progress
 
 	readableFrom    uint64 // see Store.readableFrom
 	checkpointBytes int64  // the total size of the checkpoints
@@ -251,7 +249,10 @@ func (l *loader) readCheckpoint(id checkpointID) (*loadedShard, error) {
 		if err := s.Apply(r.Body); err != nil {
 			return nil, corrupt(name, f.offset, err.Error())
 		}
-		l.progress.add(int64(len(r.Body)), l.opts.Progress)
+		if err := l.reportProgress(&r); err != nil {
+			s.KS.Close()
+			return nil, err
+		}
 	}
 	s.Finish()
 	last, err := f.next()
@@ -395,7 +396,7 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 			return false, corrupt(f.name, f.offset, err.Error())
 		}
 		l.end = next.End
-		l.progress.add(int64(len(next.Body)), l.opts.Progress)
+		err = l.reportProgress(&next)
 	}
 	if !errors.Is(err, errNoFrame) {
 		return false, err
@@ -482,25 +483,10 @@ func (l *loader) truncateTail(i int) error {
 	return l.opts.FS.Truncate(seg.name(), seg.size)
 }
 
-// progress reports how many bytes have been read.
-type progress struct {
-	mu         sync.Mutex
-	done       int64
-	lastReport time.Time
-}
-
-// progressInterval is the minimum time between progress reports.
-const progressInterval = 200 * time.Millisecond
-
-func (p *progress) add(bytes int64, report func(done int64)) {
-	if report == nil {
-		return
+// reportProgress calls Options.Progress for a frame.
+func (l *loader) reportProgress(frame *framing.Frame) error {
+	if l.opts.Progress == nil {
+		return nil
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.done += bytes
-	if time.Since(p.lastReport) >= progressInterval {
-		p.lastReport = time.Now()
-		report(p.done)
-	}
+	return l.opts.Progress(int64(frame.Size()))
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,6 +37,8 @@ type Memory struct {
 	lastTime time.Time               // the most recent modification time
 	syncs    int
 	temps    int // the number of temporary names used
+
+	beforeRead atomic.Pointer[func(path string, size int)] // see SetBeforeRead
 }
 
 // Unlimited is the capacity of a Memory that is never full.
@@ -117,6 +120,9 @@ func (m *Memory) SetFail(f func(op, path string) error) {
 	defer m.mu.Unlock()
 	m.Fail = f
 }
+
+// SetBeforeRead makes each sequential read of a file first call f with the size of its buffer. f may block.
+func (m *Memory) SetBeforeRead(f func(path string, size int)) { m.beforeRead.Store(&f) }
 
 // SetCapacity sets the size of the disk in bytes, so SetCapacity(Used()) fills it. An operation that needs more space
 // than is free fails with syscall.ENOSPC. Space that a file has reserved stays writable.

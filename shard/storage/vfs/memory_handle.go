@@ -89,6 +89,9 @@ func (h *memHandle) WriteAt(b []byte, offset int64) (n int, err error) {
 }
 
 func (h *memHandle) Read(b []byte) (n int, err error) {
+	if f := h.process.m.beforeRead.Load(); f != nil {
+		(*f)(h.path, len(b))
+	}
 	err = h.use("read", func() (err error) {
 		n, err = h.copyAt(b, h.offset)
 		h.offset += int64(n)

@@ -163,7 +163,9 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		if n.State == topology.Down.String() || n.State == control.Unreachable {
 			state = v.style.Bad(state)
 		}
-		if st.WaitOf(n.Name) != nil {
+		if wait := st.WaitOf(n.Name); wait.Loading() {
+			state = "loading"
+		} else if wait != nil {
 			state = v.style.Bad("waiting to join")
 		} else if lacksReport(n, reports) {
 			state += ", no recent report"
@@ -178,7 +180,7 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		}
 		if n.BadDisk {
 			state += ", " + v.style.Bad("disk full, failing or hung")
-		} else if n.Restarting {
+		} else if n.Restarting && st.WaitOf(n.Name) == nil {
 			state += ", restart expected"
 		}
 		if n.Number == st.Placement.Hub && len(st.Nodes) > 1 {
