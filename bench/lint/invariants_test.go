@@ -20,6 +20,7 @@ const (
 
 // unasserted lists the numbered invariants that have no assertion, each with its reason.
 var unasserted = map[string]string{
+	"replication.md I8":      "the copy and the journal are on different nodes, whose digests are compared instead",
 	"actors.md 2":            oneCondition,
 	"actors.md 4":            "a goroutine has no identity to compare; the race detector checks it",
 	"actors.md 6":            oneCondition,

@@ -29,15 +29,40 @@ var restartScenarios = []*Scenario{
 		Name: "restart-loads-slowly-after-power-loss", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "always",
 		faults: []fault{withSlowLoads(anyOf(powerLossOne, powerLossTwo, powerLossAll))}, clients: 4, faultCount: 1,
 	},
+	{
+		Name: "restart-all", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faults: restartsOfAll,
+		clients: 6, faultCount: 1,
+	},
+	{
+		Name: "restart-all-factor-3", Nodes: []int{3, 5}, ReplicationFactor: 3, Sync: "always", faults: restartsOfAll,
+		clients: 4, faultCount: 1,
+	},
+	{
+		Name: "restart-all-dense", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faults: restartsOfAll,
+		placement: "dense", clients: 4, faultCount: 1,
+	},
+	{
+		Name: "restart-all-repeatedly", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{inTurn(withCheckpoints(interruptCatchUp), crashOne)}, clients: 6, faultCount: 1,
+	},
+}
+
+// restartsOfAll end with a failover, which shows the clients what the replicas have made of their copies.
+var restartsOfAll = []fault{
+	inTurn(withoutFullSyncs(stopAndStartAll), crashOne),
+	inTurn(withoutFullSyncs(withSlowLoads(stopAndStartAll)), crashOne),
+	inTurn(withoutFullSyncs(startLastAfterWrites), crashOne),
+	inTurn(withoutFullSyncs(func(c *cluster) { c.stopAndRestart(c.shuffled(), c.crash) }), crashOne),
 }
 
 // withoutFullSyncs returns a fault that fails the run if the cluster copies a shard, or loses a probe, because of f.
 func withoutFullSyncs(f fault) fault {
 	return func(c *cluster) {
-		l, _, ok := c.withProbes()
+		l, ok := c.balancedLayout()
 		if !ok {
 			return
 		}
+		c.writeProbes(l)
 		before := map[*process]int{}
 		for _, m := range c.dataNodes() {
 			before[m.process] = c.countFullSyncs([]*machine{m})
@@ -80,14 +105,14 @@ func (c *cluster) overflowBacklog(key string) {
 	time.Sleep(c.between(0, 4*time.Second))
 }
 
-// delayReads makes each read of a machine's journal take d. A load reads each segment at least twice.
+// delayReads makes each read of a machine's journal take d for each MiB of its buffer. A load asks for a MiB at least
+// twice in each segment.
 func (c *cluster) delayReads(m *machine, d time.Duration) {
 	c.journal.event("make each read of the journal of %s take %v", m, d)
-	m.disk.SetFail(func(op, path string) error {
-		if op == "read" && strings.Contains(path, "data/data/") && strings.HasSuffix(path, ".log") {
-			time.Sleep(d)
+	m.disk.SetBeforeRead(func(path string, size int) {
+		if strings.Contains(path, "data/data/") && strings.HasSuffix(path, ".log") {
+			time.Sleep(d / (1 << 20) * time.Duration(size))
 		}
-		return nil
 	})
 }
 
@@ -137,5 +162,39 @@ func replaceStuckLoad(c *cluster) {
 	if err != nil || slices.ContainsFunc(status.Shards, func(s control.ShardStatus) bool { return s.UnderReplicated }) {
 		c.journal.fail(fmt.Errorf("%s has not been replaced: got %+v and the error %v", loading, status, err))
 	}
-	loading.disk.SetFail(nil)
+	c.delayReads(loading, 0)
+}
+
+func stopAndStartAll(c *cluster) {
+	for _, m := range c.stopCluster() {
+		time.Sleep(c.between(0, 500*time.Millisecond))
+		c.restart(m)
+	}
+}
+
+// startLastAfterWrites stops the cluster, and starts one replica only after its primary has served many writes.
+func startLastAfterWrites(c *cluster) {
+	l, ok := c.currentLayout()
+	if !ok {
+		return
+	}
+	shard := pick(c.random, l.status.Shards)
+	late := l.machines[shard.InSync[0]]
+	for _, m := range c.stopCluster() {
+		if m != late {
+			c.restart(m)
+		}
+	}
+	c.overflowBacklog(keyIn(shard))
+	time.Sleep(4 * time.Second)
+	c.restart(late)
+}
+
+// interruptCatchUp stops all nodes three times, at about the moment when the replicas reopen their copies.
+func interruptCatchUp(c *cluster) {
+	for range 3 {
+		crashAll(c)
+		c.insist(c.shuffled()[0], "SET", "restarted", "yes")
+		time.Sleep(c.between(0, 300*time.Millisecond))
+	}
 }

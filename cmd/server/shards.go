@@ -101,7 +101,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	}
 	m.loop = peer.NewReplicationLoop(func(h eventloop.Handler) eventloop.Driver { return n.replicationDriver(cfg, h) })
 	m.replication = replication.New(replication.Options{
-		Catalog: n.cluster,
+		Catalog: n.cluster, PreviousLog: n.cluster.PreviousLog(),
 		Journal: n.storage.Journal(), Log: n.storage.Log(), Topology: env.Topology,
 		Shards: env.Shards.List(), Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
 		CommandCount: n.CommandCount, Clock: cfg.Clock, Logger: n.log, System: n.Coordinator.System,

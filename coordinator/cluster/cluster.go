@@ -195,6 +195,7 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 		return err
 	}
 	if c.opts.Disk != nil {
+		c.data.notePreviousLog()
 		c.opts.Disk.Admit() // This syncs, so the heartbeats must be running.
 	}
 	if c.opts.Dir != "" {

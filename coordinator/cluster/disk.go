@@ -19,6 +19,7 @@ type localData struct {
 	raft  *raftGroup
 
 	previousKeys []catalog.KeyCount // the key counts that the previous incarnation recorded
+	previousLog  topology.Base      // see Cluster.PreviousLog
 	// restored is set if Options.Prepare loaded the shards' initial data from a source other than Options.Disk.
 	restored bool
 }
@@ -47,6 +48,18 @@ func (ld *localData) storedShards() (stored []topology.StoredShard) {
 func (c *Cluster) Rejoined() bool {
 	m, ok := c.store.selfMember()
 	return ok && m.HasRestarted()
+}
+
+// PreviousLog returns the end of the earlier incarnation's log that this node's log continues without a loss or a
+// rollback, or the zero value if there is none or it had no replicas.
+func (c *Cluster) PreviousLog() topology.Base { return c.data.previousLog }
+
+// notePreviousLog sets previousLog. The node must have joined, and must not have logged anything since.
+func (ld *localData) notePreviousLog() {
+	m, _ := ld.store.selfMember()
+	if from := m.ResumedFrom(); from.Position == ld.opts.Disk.RestartInfo().Position {
+		ld.previousLog = topology.Base{Log: from.IncarnationID, Position: from.Position}
+	}
 }
 
 // isOrphan reports whether this node has lost its catalog log, but has shard data or the damaged log. Such a node

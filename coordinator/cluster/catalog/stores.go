@@ -116,3 +116,6 @@ func (s *State) applyDurableOffsets(e *troupev1.CatalogDurableOffsets) Result {
 	}
 	return unchanged()
 }
+
+// ResumedFrom returns the result of resumedFromAfterJoin at the member's last join.
+func (m *Member) ResumedFrom() LogPosition { return m.resumedFrom }

@@ -16,7 +16,8 @@ var errBacklogTrimmed = errors.New("backlog no longer has the records that the r
 
 // chooseStart returns the position after which a new link must send the log. That is the replica's position from an
 // earlier link, if the backlog still covers it. Otherwise the replica is reset. If hasStaleCopies is set, it then
-// receives the whole backlog, because it may have the copies from which the log has opened shards.
+// continues from its copies of the previous log, or else receives the whole backlog, because it may have the copies
+// from which the log has opened shards.
 func (r *remoteReplica) chooseStart(ctx context.Context, l *replicaLink, hasStaleCopies bool) (uint64, error) {
 	mgr := r.mgr
 	response, err := l.request(ctx, requestPosition)
@@ -37,6 +38,9 @@ func (r *remoteReplica) chooseStart(ctx context.Context, l *replicaLink, hasStal
 	l.Enqueue([]byte{frameReset})
 	if !hasStaleCopies {
 		return endOfLog, nil
+	}
+	if from, ok, err := r.continuePreviousLog(ctx, l); ok || err != nil {
+		return from, err
 	}
 	return mgr.backlog.oldest(), nil
 }

@@ -58,8 +58,10 @@ type Options struct {
 	Partitioned func() bool
 	// Journal stores the node's replicas. If it is nil, they are kept in memory only.
 	Journal *persist.Store
-	Clock   *clock.Clock
-	Logger  *slog.Logger
+	// PreviousLog is the result of cluster.Cluster.PreviousLog.
+	PreviousLog topology.Base
+	Clock       *clock.Clock
+	Logger      *slog.Logger
 }
 
 // Manager runs both sides of replication for one node. It streams the node's log to its replicas, and holds the node's
@@ -146,6 +148,7 @@ func New(o Options) *Manager {
 	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
 	mgr.copies = newCopyTable(mgr.writeFree)
+	mgr.retainPreviousLog()
 	o.Catalog.HandleSeals(mgr.Seal)
 	return mgr
 }

@@ -26,6 +26,7 @@ const (
 	requestAwaitTopology      = troupev1.ReplicaRequest_KIND_AWAIT_TOPOLOGY
 	requestDiskTrouble        = troupev1.ReplicaRequest_KIND_DISK_TROUBLE
 	requestRelease            = troupev1.ReplicaRequest_KIND_RELEASE
+	requestCopies             = troupev1.ReplicaRequest_KIND_COPIES
 )
 
 // waitsForCommit reports whether a replica serves a request only after it has applied all earlier records. The other
@@ -97,6 +98,8 @@ func (r *localReplica) serve(encoded []byte, link *inboundLink) error {
 		response.DiskTrouble = r.mgr.opts.Journal != nil && r.mgr.opts.Journal.Full()
 	case requestRelease:
 		r.releaseListed()
+	case requestCopies:
+		response.Position, response.Epochs = r.mgr.copiesOf(topology.IncarnationID(request.GetLog()))
 	case requestFree:
 		return primary.ErrFull
 	default:

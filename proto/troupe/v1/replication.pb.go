@@ -43,6 +43,8 @@ const (
 	ReplicaRequest_KIND_COMMITTED_INVENTORY ReplicaRequest_Kind = 7
 	// Tells a replica that it is about to be reset, so that it keeps the shards that the catalog lists it for.
 	ReplicaRequest_KIND_RELEASE ReplicaRequest_Kind = 8
+	// Asks for the highest position of an ended log at which the replica's node has copies, and for their epochs.
+	ReplicaRequest_KIND_COPIES ReplicaRequest_Kind = 9
 )
 
 // Enum value maps for ReplicaRequest_Kind.
@@ -57,6 +59,7 @@ var (
 		6: "KIND_DISK_TROUBLE",
 		7: "KIND_COMMITTED_INVENTORY",
 		8: "KIND_RELEASE",
+		9: "KIND_COPIES",
 	}
 	ReplicaRequest_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":         0,
@@ -68,6 +71,7 @@ var (
 		"KIND_DISK_TROUBLE":        6,
 		"KIND_COMMITTED_INVENTORY": 7,
 		"KIND_RELEASE":             8,
+		"KIND_COPIES":              9,
 	}
 )
 
@@ -105,8 +109,10 @@ type ReplicaRequest struct {
 	Kind          ReplicaRequest_Kind    `protobuf:"varint,1,opt,name=kind,proto3,enum=troupe.v1.ReplicaRequest_Kind" json:"kind,omitempty"`
 	TopologyEpoch uint64                 `protobuf:"varint,2,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
 	// For KIND_FULL_SYNC, whether the shard has fewer copies than it should, and how much memory the replica needs.
-	Repair        bool  `protobuf:"varint,3,opt,name=repair,proto3" json:"repair,omitempty"`
-	Bytes         int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Repair bool  `protobuf:"varint,3,opt,name=repair,proto3" json:"repair,omitempty"`
+	Bytes  int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// For KIND_COPIES, the ID of that log.
+	Log           uint32 `protobuf:"varint,7,opt,name=log,proto3" json:"log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -165,6 +171,13 @@ func (x *ReplicaRequest) GetRepair() bool {
 func (x *ReplicaRequest) GetBytes() int64 {
 	if x != nil {
 		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ReplicaRequest) GetLog() uint32 {
+	if x != nil {
+		return x.Log
 	}
 	return 0
 }
@@ -264,12 +277,13 @@ var File_troupe_v1_replication_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_replication_proto_rawDesc = "" +
 	"\n" +
-	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\xe2\x02\n" +
+	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\x85\x03\n" +
 	"\x0eReplicaRequest\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.troupe.v1.ReplicaRequest.KindR\x04kind\x12%\n" +
 	"\x0etopology_epoch\x18\x02 \x01(\x04R\rtopologyEpoch\x12\x16\n" +
 	"\x06repair\x18\x03 \x01(\bR\x06repair\x12\x14\n" +
-	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\"\xc6\x01\n" +
+	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x10\n" +
+	"\x03log\x18\a \x01(\rR\x03log\"\xd7\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_POSITION\x10\x01\x12\x12\n" +
@@ -279,7 +293,8 @@ const file_troupe_v1_replication_proto_rawDesc = "" +
 	"\x13KIND_AWAIT_TOPOLOGY\x10\x05\x12\x15\n" +
 	"\x11KIND_DISK_TROUBLE\x10\x06\x12\x1c\n" +
 	"\x18KIND_COMMITTED_INVENTORY\x10\a\x12\x10\n" +
-	"\fKIND_RELEASE\x10\b\"\x8b\x02\n" +
+	"\fKIND_RELEASE\x10\b\x12\x0f\n" +
+	"\vKIND_COPIES\x10\t\"\x8b\x02\n" +
 	"\x0fReplicaResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x04R\bposition\x12>\n" +
 	"\x06epochs\x18\x02 \x03(\v2&.troupe.v1.ReplicaResponse.EpochsEntryR\x06epochs\x12\x16\n" +

@@ -2,6 +2,8 @@ package changelog
 
 import (
 	"encoding/binary"
+	"maps"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/slot"
@@ -77,4 +79,17 @@ func ParseBase(b []byte) (topology.Base, error) {
 		return topology.Base{Log: log, Position: binary.LittleEndian.Uint64(b[2:])}, nil
 	}
 	return topology.Base{}, errRecord
+}
+
+// ReopenRecord returns a record that makes a replica continue from its copies that end at base. epochs holds their
+// epochs by shard. The record is not part of any log. It is a single record, so that it is applied as a whole.
+func ReopenRecord(base topology.Base, epochs map[int]uint64) []byte {
+	info := OpenInfo{Slots: slot.Count, From: Promoted, Base: base} // Each copy keeps its slots and its seed.
+	b := []byte{0, 0, 0, 0, byte(Opened)}
+	for _, n := range slices.Sorted(maps.Keys(epochs)) {
+		p := Part{Shard: n, Epoch: epochs[n], Operations: info.Encode()}
+		b = p.append(b)
+	}
+	binary.LittleEndian.PutUint32(b, uint32(len(b)-4))
+	return b
 }

@@ -62,6 +62,13 @@ func (s *Store) segmentAfter(position uint64) (seg segment, ok bool) {
 	return segment{}, false
 }
 
+// LogStart returns the position after which the journal has the node's own log.
+func (s *Store) LogStart() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(s.segments[0].position, s.readableFrom)
+}
+
 // HasLog reports whether the journal has all records of the node's own log after position.
 func (s *Store) HasLog(position uint64) bool {
 	_, ok := s.segmentAfter(position)
