@@ -66,7 +66,7 @@ const (
 // Snapshot copies the shard's data while the shard keeps serving, and returns once the snapshot is consistent. The
 // error is ErrShardMoved or ErrSnapshotTooSlow, or comes from ctx, opts.Begin or opts.Write.
 func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
-	run := snapshotRun{SnapshotOptions: opts, h: h, pacer: pace.Pacer{Factor: pauseFactor}}
+	run := snapshotRun{SnapshotOptions: opts, h: h, pacer: pace.Pacer{Factor: pace.CopyFactor}}
 	if opts.Urgent {
 		run.pacer.Factor = 1
 	}
@@ -100,10 +100,6 @@ func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 	}
 	return nil
 }
-
-// pauseFactor is how long a snapshot pauses while clients are being served, as a multiple of the time that it spends
-// copying. A full sync also costs the replica's node about 1.5 times as much as it costs the primary's.
-const pauseFactor = 4
 
 // snapshotRun is the state of a snapshot in progress.
 type snapshotRun struct {

@@ -2,7 +2,14 @@ package pace
 
 import "time"
 
+// CopyFactor is the Pacer.Factor of the copies of a shard: full syncs, checkpoints, moves and splits. Receiving a copy
+// costs about 1.5 times as much as sending it, so the factor also leaves time to the clients of the receiving node.
+const CopyFactor = 4
+
 const (
+	// maxPause is the longest pause. A chunk that would cause a longer one has been waiting rather than working, for
+	// example for a script.
+	maxPause = 200 * time.Millisecond
 	// minPause is the shortest pause. A sleep can take a millisecond however short it is meant to be, so the pauses
 	// of several small chunks are taken together.
 	minPause = time.Millisecond
@@ -30,13 +37,14 @@ func (p *Pacer) Busy(now time.Time) bool { return now.Before(p.busyUntil) }
 // Pause sleeps as long as is due after a chunk that began at start and has just ended. activity is a number that
 // changes whenever the node does other work, such as the number of commands that it has run.
 func (p *Pacer) Pause(start time.Time, activity uint64) {
-	if pause := p.afterChunk(start, time.Now(), activity); pause > 0 {
+	if pause := p.AfterChunk(start, time.Now(), activity); pause > 0 {
 		time.Sleep(pause)
 	}
 }
 
-// afterChunk returns how long to pause after a chunk that lasted from start to now.
-func (p *Pacer) afterChunk(start, now time.Time, activity uint64) time.Duration {
+// AfterChunk returns how long to pause after a chunk that lasted from start to now. It replaces Pause for a caller that
+// must not sleep.
+func (p *Pacer) AfterChunk(start, now time.Time, activity uint64) time.Duration {
 	if activity != p.activity {
 		p.activity, p.busyUntil = activity, now.Add(busyPeriod)
 	}
@@ -46,7 +54,8 @@ func (p *Pacer) afterChunk(start, now time.Time, activity uint64) time.Duration 
 	if earliest := start.Add(-minPause); p.resumeAt.Before(earliest) {
 		p.resumeAt = earliest
 	}
-	p.resumeAt = p.resumeAt.Add(time.Duration(1+p.Factor) * now.Sub(start))
+	worked := now.Sub(start)
+	p.resumeAt = p.resumeAt.Add(worked + min(time.Duration(p.Factor)*worked, maxPause))
 	if pause := p.resumeAt.Sub(now); pause >= minPause {
 		return pause
 	}

@@ -17,6 +17,7 @@ func TestShareOfTime(t *testing.T) {
 		{40 * time.Microsecond, 50 * time.Microsecond, busyShare},
 		{40 * time.Microsecond, time.Millisecond, busyShare},
 		{2 * time.Millisecond, 50 * time.Microsecond, busyShare},
+		{maxPause, time.Millisecond, 0.5},
 		{40 * time.Microsecond, time.Hour, 1},
 	} {
 		pacer := Pacer{Factor: factor}
@@ -24,7 +25,7 @@ func TestShareOfTime(t *testing.T) {
 		for began := time.Unix(0, 0); elapsed < 10*time.Second; copying += c.chunk {
 			start := began.Add(elapsed)
 			elapsed += c.chunk
-			pause := pacer.afterChunk(start, start.Add(c.chunk), uint64(elapsed/c.commandInterval))
+			pause := pacer.AfterChunk(start, start.Add(c.chunk), uint64(elapsed/c.commandInterval))
 			elapsed += (pause + time.Millisecond - 1).Truncate(time.Millisecond)
 		}
 		if share := copying.Seconds() / elapsed.Seconds(); math.Abs(share-c.want) > 0.01 {

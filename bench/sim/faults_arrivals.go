@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// ballastBytes is the size of a value that makes a shard's move last a few seconds, on links with arrivalDelay.
-	ballastBytes = 800 << 10
+	// ballastBytes is the size of a value that makes a shard's move last a few seconds, at arrivalTimePerByte.
+	ballastBytes       = 800 << 10
+	arrivalTimePerByte = 600 * time.Nanosecond
 	// arrivalDelay is well below the response time from which the cluster would quarantine the target as slow.
 	arrivalDelay = 16 * time.Millisecond
 	// arrivalsTimeout limits how long shards keep arriving before the journal must have shrunk.

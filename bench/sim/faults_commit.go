@@ -8,7 +8,12 @@ import (
 
 // delayAllLinks slows down every link, so that most transactions are half finished at any moment.
 func (c *cluster) delayAllLinks() {
-	delay := c.between(5*time.Millisecond, 30*time.Millisecond)
+	c.setAllDelays(c.between(5*time.Millisecond, 30*time.Millisecond))
+	time.Sleep(c.between(300*time.Millisecond, time.Second))
+}
+
+// setAllDelays delays each direction of every link between two nodes.
+func (c *cluster) setAllDelays(delay time.Duration) {
 	c.journal.event("delay all links by %v", delay)
 	for _, a := range c.machines {
 		for _, b := range c.machines {
@@ -17,7 +22,6 @@ func (c *cluster) delayAllLinks() {
 			}
 		}
 	}
-	time.Sleep(c.between(300*time.Millisecond, time.Second))
 }
 
 // isolateInTurn isolates each node for long enough that it is declared down. Each partition begins as the previous one

@@ -55,6 +55,8 @@ type NodeConfig struct {
 	// IterationTime is the duration of an iteration of a shared event loop. If iterations took no time, the commands of
 	// different clients would never arrive in the same one.
 	IterationTime time.Duration
+	// MoveTimePerByte is how long a move works on each byte that it sends.
+	MoveTimePerByte time.Duration
 	// Stall returns how long the calling part of the node must block before it continues, which is usually 0.
 	Stall func(Part) time.Duration
 	// CPUTime returns the time that the node has used of its one core. It advances only while a fault says so.
@@ -123,7 +125,7 @@ func (m *machine) start(expect int) {
 		SharedLoops: c.sharedLoops, Stall: p.beginStall,
 		CPUTime:   func() time.Duration { return time.Duration(p.cpuTime.Load()) },
 		Placement: cmp.Or(c.scenario.placement, "sparse"), Observed: &c.observed,
-		IterationTime: cmp.Or(c.scenario.iterationTime, time.Millisecond),
+		IterationTime: cmp.Or(c.scenario.iterationTime, time.Millisecond), MoveTimePerByte: c.scenario.moveTimePerByte,
 	}
 	for _, seed := range c.machines {
 		n.Join = append(n.Join, seed.addr(GossipPort))

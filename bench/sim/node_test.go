@@ -50,6 +50,7 @@ func stallHooks(n sim.NodeConfig, current *atomic.Pointer[server.Node]) server.T
 		},
 		BeforeReplicationIteration: func() { time.Sleep(n.Stall(sim.ReplicationLoop)) },
 		BeforeTopology:             func() { time.Sleep(n.Stall(sim.CatalogWatcher)) },
+		BeforeMoveFrame:            func(bytes int) { time.Sleep(time.Duration(bytes) * n.MoveTimePerByte) },
 		AfterTick: func() {
 			if node := current.Load(); node != nil {
 				observe(node, n.Observed)

@@ -43,6 +43,8 @@ type Scenario struct {
 	faultCount, clients, shards, spread int
 	// iterationTime is NodeConfig.IterationTime. The default is a millisecond.
 	iterationTime time.Duration
+	// moveTimePerByte is NodeConfig.MoveTimePerByte.
+	moveTimePerByte time.Duration
 }
 
 // chooseWorkloads returns the workloads of the scenario's clients.
@@ -131,6 +133,10 @@ var baseScenarios = []*Scenario{
 	{Name: "crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: crashes},
 	{Name: "partitions", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: partitions},
 	{Name: "moves", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: changes},
+	{
+		Name: "distant-move", Nodes: []int{3}, ReplicationFactor: 2, staysHealthy: true,
+		faults: []fault{moveOverLongRoundTrips}, faultCount: 1,
+	},
 	{
 		Name: "backups-late-holds", Nodes: []int{3, 4}, ReplicationFactor: 1, backups: true, clients: 3, faultCount: 1,
 		faults: []fault{delayHolds},
@@ -504,6 +510,7 @@ var baseScenarios = []*Scenario{
 	},
 	{
 		Name: "checkpoints-during-arrivals", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faultCount: 1,
+		moveTimePerByte: arrivalTimePerByte,
 		faults: []fault{
 			afterArrivals(crashNode), afterArrivals(powerLossOnNode), afterArrivals(crashCluster),
 			afterArrivals(blackOutCluster),

@@ -86,6 +86,8 @@ type TestHooks struct {
 	JoinCatalog func(n *Node, settings []string) (TestCatalog, error)
 	// MoveCommitter ends the shard moves of a node with JoinCatalog.
 	MoveCommitter mover.Committer
+	// BeforeMoveFrame, if not nil, is called before a move sends a frame with a body of the given size. It may sleep.
+	BeforeMoveFrame func(bytes int)
 	// Commands are added to the commands that sessions execute themselves.
 	Commands []session.Command
 	// Programs are added to the multi-shard commands.

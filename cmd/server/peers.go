@@ -63,18 +63,24 @@ func (n *Node) CommandCount() uint64 { return n.Server.Stats.Commands.Load() + n
 const topicMove peer.Topic = 'M'
 
 // movePeers implements mover.Peers.
-type movePeers struct{ *peer.Network }
+type movePeers struct {
+	*peer.Network
+	beforeFrame func(bytes int) // see TestHooks.BeforeMoveFrame
+}
 
 func (p movePeers) SendFrame(to topology.MemberNumber, header, body []byte) {
+	if p.beforeFrame != nil {
+		p.beforeFrame(len(body))
+	}
 	p.SendParts(to, topicMove, header, body)
 }
 
 // newMovers creates the manager of the node's shard moves and connects it to the peer network. It must be called before
 // the first topology is applied. switcher is nil if the node does not replicate.
-func (n *Node) newMovers(committer mover.Committer, switcher mover.Switcher) *mover.Manager {
+func (n *Node) newMovers(cfg *Config, committer mover.Committer, switcher mover.Switcher) *mover.Manager {
 	m := mover.New(mover.Options{
-		Shards: n.Coordinator.Shards.List(), Peers: movePeers{n.peers}, Disk: n.storage, Log: n.storage.Log(),
-		Committer: committer, Switcher: switcher, Clock: n.Coordinator.Env.Clock,
+		Shards: n.Coordinator.Shards.List(), Peers: movePeers{n.peers, cfg.Test.BeforeMoveFrame}, Disk: n.storage,
+		Log: n.storage.Log(), Committer: committer, Switcher: switcher, Clock: n.Coordinator.Env.Clock,
 		CommandCount: n.CommandCount, OnPanic: n.Server.Stats.RecordPanic, Logger: n.log,
 		Topology:         n.Coordinator.Env.Topology,
 		PromotionPending: func() bool { return n.member() != nil && n.member().recovery.PromotionPending() },

@@ -74,7 +74,7 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 		return fmt.Errorf("start node: %w", err)
 	}
 	if c, ok := n.catalog.(TestCatalog); ok {
-		n.movers = n.newMovers(cfg.Test.MoveCommitter, nil)
+		n.movers = n.newMovers(cfg, cfg.Test.MoveCommitter, nil)
 		n.membership.SetJoined(c)
 		c.Run(subscriber{n, libraries})
 		return nil
@@ -122,7 +122,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	})
 	cluster.Backups{Cluster: n.cluster}.Register(n.Archiver.Handle)
 	env.Shards.Memory.SetReplicaCollector(m.replication.FreeDeleted)
-	n.movers = n.newMovers(n.cluster, m.replication)
+	n.movers = n.newMovers(cfg, n.cluster, m.replication)
 	m.Member = member.New(n.cluster, member.Options{
 		Clock: env.Clock, Topology: env.Topology, Shards: env.Shards, Lease: n.Server.Lease, Samples: n.Server.Samples,
 		Target: n.Server.Target, Memory: cmp.Or(n.Memory.ContainerLimit(), info.MachineBytes()), Linked: &env.Linked,

@@ -26,8 +26,8 @@ type FrameKind uint8
 const (
 	// FrameChunk carries a chunk to the target.
 	FrameChunk FrameKind = iota + 1
-	// FrameAck confirms that the target has all chunks before Seq. Its body may carry the target's recent command count
-	// as a varint, which the source uses to pace the move.
+	// FrameAck confirms that the target has all chunks before Seq. Its body may carry the target's command count as a
+	// varint, which the source uses to pace the move.
 	FrameAck
 	// FrameReady is an acknowledgement from a target that has just started or reconnected. The source must resend all
 	// chunks from Seq onward.

@@ -6,12 +6,13 @@ const (
 	// more than one read.
 	ChunkBytes = 48 << 10
 	// Window and WindowBytes limit the number and total size of unacknowledged chunks. The source keeps them for
-	// retransmission, and the target may have to queue them.
-	Window      = 16
-	WindowBytes = 1 << 20
+	// retransmission, and the target may have to queue them. An acknowledgement takes several round trips, because
+	// each side holds its frames until its replicas have its log. Every other chunk can be a small remainder.
+	Window      = 64
+	WindowBytes = 768 << 10
 	// SealBelow is the backlog of changes, in bytes, that is small enough for the final step. Once all keys have been
-	// sent and the backlog is at most this size, the shard is sealed. Only a few chunks then remain, so clients wait
-	// for just milliseconds.
+	// sent, and the backlog and the chunks in flight have at most this size, the shard is sealed. Clients then wait for
+	// just milliseconds.
 	SealBelow = 256 << 10
 	// CatchUpTimeout is how long the source tries to get the backlog down to SealBelow before it seals the shard
 	// anyway.

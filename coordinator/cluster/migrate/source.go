@@ -133,7 +133,8 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 // first waits for LockedKeysTimeout, which limits how often the move is tried again.
 func (s *Source) updateSeal(now int64) {
 	remaining, backlog, waited := s.progress.Remaining, s.progress.PendingBytes, now-s.scanIdleSince
-	nearlyDone := remaining == 0 && (backlog <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
+	nearlyDone := remaining == 0 && (backlog+s.bytes <= SealBelow || waited >= CatchUpTimeout) ||
+		waited >= LockedKeysTimeout
 	unresponsive := len(s.unacked) > 0 && now-s.ackedAt >= ResendAfter
 	maySeal := s.responded && !s.progress.Unsealable
 	switch {

@@ -2,6 +2,7 @@ package mover
 
 import (
 	"context"
+	"encoding/binary"
 	"sync/atomic"
 	"time"
 
@@ -36,7 +37,7 @@ func (m *mover) send(f migrate.Frame) {
 	case migrate.FrameChunk:
 		to = m.initial.MoveTarget
 	case migrate.FrameAck:
-		f.Body = m.appendCommandCount(nil)
+		f.Body = binary.AppendUvarint(nil, m.opts.CommandCount())
 	}
 	if m.withinNode() {
 		m.deliver(to, f)
@@ -69,6 +70,7 @@ func (m *mover) applyToShard(a migrate.Action) {
 	case migrate.BeginImport:
 		m.handle.BeginImport(a.Move)
 	case migrate.ImportChunk:
+		m.unsyncedBytes += len(a.Chunk)
 		m.handle.ImportChunk(a.Chunk, func(complete bool, err error) {
 			m.in.addResult(shardResult{move: move, err: err, imported: true, complete: complete})
 		})

@@ -1,10 +1,12 @@
 package mover
 
 import (
+	"encoding/binary"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/pace"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/migrate"
 	"github.com/troupedb/troupe/shard"
@@ -33,6 +35,9 @@ type mover struct {
 	proposedAt time.Duration // when the commit was first proposed, relative to Manager.started; 0 if not proposed
 	proposal   *proposal
 	pacer      pacer
+
+	unsyncedBytes int         // what the target has imported since it last began a sync
+	syncingEarly  atomic.Bool // the goroutine of syncEarly is running
 }
 
 func newMover(m *Manager, shard int) *mover {
@@ -81,7 +86,6 @@ func (m *mover) step(ev events) {
 			m.execute(s.Suspected(m.now()))
 		}
 		m.execute(s.Tick(m.now(), int(m.handle.Stats().ExportPendingBytes.Load())))
-		m.pauseIfAcked()
 		m.exportChunk()
 		m.updateStatus()
 	}
@@ -124,8 +128,7 @@ func (m *mover) handleAssignment(update assignmentUpdate) {
 func (m *mover) begin(update assignmentUpdate) {
 	m.initial, m.peerShard, m.startedAt = update.Assignment, update.peerShard, time.Now()
 	m.sealedAt.Store(0)
-	m.proposedAt, m.pacer = 0, pacer{}
-	m.commandDelta() // Ignore commands that ran before the move.
+	m.proposedAt, m.pacer = 0, pacer{Pacer: pace.Pacer{Factor: pace.CopyFactor}}
 	if log, subject := m.logger(); update.isSource || !m.withinNode() {
 		log.Info(subject + " started")
 	}
@@ -194,7 +197,7 @@ func (m *mover) handleFrame(received *receivedFrame) {
 	switch {
 	case m.source != nil && received.from == m.initial.MoveTarget:
 		if received.frame.Kind == migrate.FrameAck {
-			m.readCommandCount(received.frame.Body)
+			m.pacer.targetCommands, _ = binary.Uvarint(received.frame.Body)
 		}
 		m.execute(m.source.Frame(&received.frame, m.now()))
 	case m.target != nil && received.from == m.initial.Primary:
@@ -203,25 +206,51 @@ func (m *mover) handleFrame(received *receivedFrame) {
 }
 
 func (m *mover) handleResult(r *shardResult) {
-	if r.imported && r.complete && r.err == nil && !r.durable && (m.opts.Disk.Durable() || m.withinNode()) {
-		m.syncImport(*r)
-		return
+	if r.imported && r.err == nil && !r.durable {
+		onDisk := m.opts.Disk.Durable()
+		if r.complete && (onDisk || m.withinNode()) || onDisk && m.unsyncedBytes >= maxUnsyncedBytes {
+			m.syncImport(*r)
+			return
+		}
+		if onDisk && m.unsyncedBytes >= earlySyncBytes {
+			m.syncEarly()
+		}
 	}
 	switch s, t := m.source, m.target; {
 	case r.imported && t != nil && r.move == t.Move():
 		m.execute(t.Imported(r.complete, r.err))
 	case !r.imported && s != nil && r.move == s.Move():
 		m.execute(s.Chunk(r.chunk, r.done, r.err, r.progress, m.now()))
+		m.pauseAfterChunk()
 	}
 }
 
-// syncImport syncs a completed import to disk and then queues its result again. The source drops its data once the move
+// The shard is sealed during the final sync of an import, so little must be left to write by then. The target begins a
+// sync after earlySyncBytes. If maxUnsyncedBytes arrive during that sync, the import waits for the disk.
+const (
+	earlySyncBytes   = 2 << 20
+	maxUnsyncedBytes = 16 << 20
+)
+
+// syncEarly begins to sync the import so far, unless the previous such sync is still running.
+func (m *mover) syncEarly() {
+	if m.syncingEarly.Swap(true) {
+		return
+	}
+	m.unsyncedBytes = 0
+	m.wg.Go(func() {
+		defer m.syncingEarly.Store(false)
+		_ = m.opts.Disk.Sync() // Only the final sync decides whether the import is durable.
+	})
+}
+
+// syncImport syncs the import so far to disk and then queues its result again. The source drops its data once the move
 // commits, so without the sync a power loss could lose the whole shard instead of only the latest writes.
 //
 // Frames between nodes pass the output gate, so the target's replicas have the import before the source learns that it
 // is complete. Within one node there is no gate, so syncImport also waits for the replicas.
 func (m *mover) syncImport(r shardResult) {
-	r.durable = true
+	r.durable, m.unsyncedBytes = true, 0
 	log := m.opts.Log
 	awaitReplicas := m.withinNode() && !log.Disabled()
 	m.wg.Go(func() {
