@@ -42,6 +42,7 @@ type applierState struct {
 	// parked is set while the next record opens a shard from a copy that has yet to arrive. The applier does not block
 	// then, because another replica may be waiting for a shard that it can release.
 	parked       bool
+	awaitsDisk   bool      // see setAwaitsDisk
 	waiters      int       // number of callers blocked in whenIdle
 	waitingSince time.Time // when the first waiter started waiting
 	idle         sync.Cond // signaled when applying is cleared
@@ -164,7 +165,19 @@ func (r *localReplica) completeEntry(e *replica.Entry, err error) {
 // isBehind reports whether the link must pause until the applier has caught up. The caller must hold r.mu.
 func (r *localReplica) isBehind() bool {
 	return r.log.ReadyBytes() > maxApplyQueue ||
-		r.waiters > 0 && r.applying && r.log.Next() != nil && time.Since(r.waitingSince) > drainPauseDelay
+		r.waiters > 0 && r.applying && !r.awaitsDisk && r.log.Next() != nil &&
+			time.Since(r.waitingSince) > drainPauseDelay
+}
+
+// setAwaitsDisk records whether the applier waits for a sync of the journal. The link does not pause for the callers of
+// whenIdle meanwhile, because that would not help them, and the primary's clients would wait for the sync too.
+func (r *localReplica) setAwaitsDisk(awaits bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.awaitsDisk = awaits
+	if r.link != nil && !r.isBehind() {
+		r.link.resume()
+	}
 }
 
 // mustPark reports whether the next record opens a shard from a copy that may still arrive. It gives each record that

@@ -53,6 +53,31 @@ func (s *syncSlots) release(link any) {
 	delete(s.holders, link)
 }
 
+const (
+	// laggingBytes is how much a replica may have left to apply before a full sync yields to it. Applying that much of
+	// a large sorted set, which is the slowest of the common types, takes about 50 ms.
+	laggingBytes = 512 << 10
+	// laggingDelay then precedes each chunk of the snapshot. The sync does not stop, because clients alone may keep the
+	// replica behind.
+	laggingDelay = 5 * time.Millisecond
+)
+
+// yieldingLink is a mirror.Link that sends a snapshot no faster than the replica applies it. The replica acknowledges
+// frames when they arrive, and applying them can take ten times as long as producing them. If they piled up, the
+// replica would have to stop reading, and all writes of the primary would wait.
+type yieldingLink struct{ *replicaLink }
+
+// Send implements mirror.Link.
+func (l yieldingLink) Send(frame []byte) error {
+	l.mu.Lock()
+	lags := l.replicaLags
+	l.mu.Unlock()
+	if lags {
+		time.Sleep(laggingDelay)
+	}
+	return l.replicaLink.Send(frame)
+}
+
 // inspect carries out a primary.Inspect.
 func (r *remoteReplica) inspect(
 	ctx context.Context, l *replicaLink, shards []primary.Shard,
@@ -164,7 +189,8 @@ func (r *remoteReplica) send(ctx, snapshotCtx context.Context, l *replicaLink, s
 		}
 		return mgr.opts.CommandCount() + replicaCommands
 	}
-	switch err := mirror.FullSync(snapshotCtx, h, l, commandCount, next.Repair && next.Copies == 1); {
+	urgent := next.Repair && next.Copies == 1
+	switch err := mirror.FullSync(snapshotCtx, h, yieldingLink{l}, commandCount, urgent); {
 	case err == nil:
 		mgr.counters.fullSyncs.Add(1)
 		keys := h.Stats().Keys.Load()

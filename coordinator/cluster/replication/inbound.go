@@ -199,6 +199,9 @@ func (l *inboundLink) sendAck(p progress, flags ackFlags) error {
 	if r.mgr.servesClients.Load() {
 		flags |= ackBusy
 	}
+	if r.log.ReadyBytes() > laggingBytes {
+		flags |= ackLagging
+	}
 	b := binary.LittleEndian.AppendUint32(l.ackBuf[:0], ackBytes-lengthBytes)
 	b = binary.LittleEndian.AppendUint64(append(b, frameAck), p.received)
 	l.ackBuf = append(binary.LittleEndian.AppendUint64(b, p.position), byte(flags))

@@ -70,6 +70,8 @@ const (
 	ackBusy
 	// ackLeaseOnly means that the replica waits for its disk. The acknowledgement grants a lease, and nothing else.
 	ackLeaseOnly
+	// ackLagging means that the replica has more than laggingBytes to apply, so a full sync should slow down.
+	ackLagging
 )
 
 var (
@@ -106,6 +108,7 @@ type replicaLink struct {
 	catchUpTarget uint64        // position that the replica must reach to count as in sync
 	caughtUp      chan struct{} // closed when the replica reaches catchUpTarget
 	replicaBusy   bool          // the last acknowledgement had ackBusy
+	replicaLags   bool          // the last acknowledgement had ackLagging
 
 	renewal leaseRenewal
 	commits commitAnnouncer
@@ -326,6 +329,7 @@ func (l *replicaLink) onAck(received, position uint64, flags ackFlags) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.commits.servesReads, l.replicaBusy = flags&ackServesReads != 0, flags&ackBusy != 0
+	l.replicaLags = flags&ackLagging != 0
 	l.commits.wakeIfWanted()
 	l.renewLease(received)
 	if received > l.received && flags&ackLeaseOnly == 0 {
