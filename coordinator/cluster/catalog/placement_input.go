@@ -92,7 +92,7 @@ func (s *State) planInput(loads *Loads, proposed []proposedMove, history *moveHi
 		load, ok := loads.current(s, i)
 		in.reported = in.reported && ok
 		if sh := &in.cluster.Shards[i]; ok && in.autoSplit {
-			sh.Oversized, sh.Hot = load.Load >= maxSize, load.Hot
+			sh.Oversized, sh.Hot = load.Load >= maxSize, load.Hot && load.OpsPerSec >= minHotOpsPerSec
 			sh.DataMedian, sh.OpsMedian = load.DataMedian, load.OpsMedian
 		}
 	}

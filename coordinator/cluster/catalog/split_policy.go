@@ -14,6 +14,10 @@ const (
 	MinSplitSize     = 1 << 20
 )
 
+// minHotOpsPerSec is the least rate of commands at which a shard is split for its load. ShardLoad.Hot measures how long
+// the shard's lock is held, which on an overloaded machine can be most of the time although the shard is nearly idle.
+const minHotOpsPerSec = 100
+
 // Delays before automatic splits, in milliseconds. They are longer than those of moves, because splits are permanent.
 const (
 	// splitSettleTime is how long membership must be stable before any split.

@@ -56,8 +56,9 @@ func TestSplitPolicy(t *testing.T) {
 	}{
 		"small and idle": {load: ShardLoad{Load: 2047 << 20, DataMedian: 7, OpsMedian: 9}},
 		"large":          {load: large, want: "10s: 7 to 1, shard_size"},
-		"hot":            {load: ShardLoad{Hot: true, OpsMedian: 9}, want: "30s: 9 to 1, shard_load"},
-		"one heavy slot": {load: ShardLoad{Load: 9000 << 20, Hot: true}},
+		"hot":            {load: ShardLoad{Hot: true, OpsPerSec: 100, OpsMedian: 9}, want: "30s: 9 to 1, shard_load"},
+		"nearly idle":    {load: ShardLoad{Hot: true, OpsPerSec: 99, OpsMedian: 9}},
+		"one heavy slot": {load: ShardLoad{Load: 9000 << 20, Hot: true, OpsPerSec: 100}},
 		"higher limit":   {load: large, entries: []*Entry{NewSettings("auto-split-size", "3000000000")}},
 		"no memory":      {load: large, maxMemory: 3000000000},
 		"off":            {load: large, entries: []*Entry{NewSettings("auto-split", "no")}},
