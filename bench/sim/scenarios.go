@@ -138,6 +138,10 @@ var baseScenarios = []*Scenario{
 		faults: []fault{moveOverLongRoundTrips}, faultCount: 1,
 	},
 	{
+		Name: "join-during-export", Nodes: []int{3}, ReplicationFactor: 2,
+		faults: []fault{joinDuringExport}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
 		Name: "backups-late-holds", Nodes: []int{3, 4}, ReplicationFactor: 1, backups: true, clients: 3, faultCount: 1,
 		faults: []fault{delayHolds},
 	},

@@ -75,7 +75,7 @@ var beforeMerge = []string{
 	// Planned changes
 	"small-node", "drained-nodes-stop", "restart-in-place", "replaced-replicas", "staggered-shutdowns",
 	"crashes-during-switchovers", "replaced-primaries", "key-pattern-changes", "splits", "splits-in-doubt",
-	"splits-and-blackouts", "distant-move",
+	"splits-and-blackouts", "distant-move", "join-during-export",
 	// Disks and power failures
 	"bad-disk", "unsynced-crashes", "partial-power-loss", "power-loss-after-failovers", "power-loss-during-checkpoints",
 	"restarts-during-checkpoints", "checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory",

@@ -128,7 +128,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		Target: n.Server.Target, Memory: cmp.Or(n.Memory.ContainerLimit(), info.MachineBytes()), Linked: &env.Linked,
 		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
 		Journal: n.storage.Journal(), Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
-		CPUTime: n.cpuTime, Millicores: n.millicores,
+		CPUTime: n.cpuTime, Millicores: n.millicores, TakesSnapshot: n.snapshots.IsTaking,
 		MinReplicas: func() int { return n.Server.Admission.Limits().MinReplicas },
 	})
 	m.handoff = &lifecycle.Member{Cluster: n.cluster, Replication: m.replication, Persistent: c.Dir != ""}

@@ -121,7 +121,7 @@ func (h *heartbeat) encode() []byte {
 		DurableOffset: h.durableOffset, MaxMemory: h.resources.MaxMemory, Memory: h.resources.Memory,
 		Evicts: h.resources.Evicts, DiskFull: h.resources.DiskFull, EvictsAllKeys: h.resources.EvictsAllKeys,
 		Traffic: encodeTraffic(h.resources.Traffic), Vitals: encodeVitals(h.resources.Vitals),
-		MinReplicas: uint32(h.resources.MinReplicas),
+		MinReplicas: uint32(h.resources.MinReplicas), TakesSnapshot: h.resources.TakesSnapshot,
 	}
 	for _, o := range h.observations {
 		m.Observations = append(m.Observations,
@@ -147,7 +147,7 @@ func parseHeartbeat(b []byte) (heartbeat, error) {
 		resources: catalog.Resources{
 			MaxMemory: max(0, m.MaxMemory), Memory: max(0, m.Memory), Evicts: m.Evicts, DiskFull: m.DiskFull,
 			EvictsAllKeys: m.EvictsAllKeys, Traffic: decodeTraffic(m.Traffic), Vitals: decodeVitals(m.Vitals),
-			MinReplicas: int(m.MinReplicas),
+			MinReplicas: int(m.MinReplicas), TakesSnapshot: m.TakesSnapshot,
 		},
 		maxClusterVersion: uint32(v.below(m.MaxClusterVersion, 1<<16)),
 		stall:             Stall{v.text(m.Stall, maxStallText), m.StallTimedOut}, durableOffset: m.DurableOffset,

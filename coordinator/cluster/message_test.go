@@ -16,7 +16,7 @@ func TestMessages(t *testing.T) {
 	moves := []Move{{Shard: 1023, ID: 1 << 63, Phase: "tail", Age: 5, Keys: 6, Bytes: 1 << 50, KeysLeft: 0}, {}}
 	h := heartbeat{
 		1 << 63, catalog.Resources{
-			MaxMemory: 1 << 30, Memory: 1 << 40, Evicts: true, EvictsAllKeys: true, DiskFull: true,
+			MaxMemory: 1 << 30, Memory: 1 << 40, Evicts: true, EvictsAllKeys: true, DiskFull: true, TakesSnapshot: true,
 			Traffic: placement.Traffic{
 				CommandsPerSec: 1, LinkedPerSec: 2, WaitingPercent: 3, LongPercent: 4, Loops: 5, BusyPercent: 6,
 			},

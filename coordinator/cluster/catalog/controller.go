@@ -128,6 +128,7 @@ type Controller struct {
 	capacities       []int64 // of the members, in bytes
 	settledAt        int64   // when the members and their capacities will have been stable for settleTime
 	requestedUntil   int64   // loadMoveInterval after the last call to Rebalance
+	snapshots        snapshotHold
 	lastLoadMoveAt   int64
 	movedForLoad     bool
 	imbalancedSince  int64 // when the plan first contained load-balancing moves; valid if imbalanced is set
@@ -217,6 +218,7 @@ func (c *Controller) Rebalance(now int64) {
 	c.movedForLoad = false
 	c.imbalanced, c.imbalancedSince = true, now-opsImbalanceTime
 	c.splits.expire(now)
+	c.snapshots.release(now)
 }
 
 // observe updates the controller's timers from the current state.
@@ -232,6 +234,7 @@ func (c *Controller) observe(s *State, v View) {
 	if !slices.Equal(members, c.members) {
 		c.membersChangedAt = v.Now
 	}
+	c.snapshots.observe(s, v)
 	slowSyncs := v.Raft.SyncTime >= slowSyncTime && v.Now >= c.requestedUntil
 	if !slices.Equal(members, c.members) || !slices.Equal(capacities, c.capacities) || slowSyncs {
 		c.members, c.capacities, c.settledAt, c.splits.stableSince = members, capacities, v.Now+settleTime, v.Now

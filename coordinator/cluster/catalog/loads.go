@@ -38,6 +38,8 @@ type Resources struct {
 	Vitals                slownode.Vitals
 	// MinReplicas is the member's min-replicas-to-write, which may come from its own flags.
 	MinReplicas int
+	// TakesSnapshot is set while it collects the keys of all shards for an RDB file.
+	TakesSnapshot bool
 }
 
 // capacity returns the memory that the member has for data, or 0 if that is unknown.

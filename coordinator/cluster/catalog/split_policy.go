@@ -114,7 +114,8 @@ func (s *State) dataNodes() (count uint32) {
 // all shards have been reported since they last changed.
 func (c *Controller) beginSplit(s *State, v View, p *Plan) []Action {
 	c.splits.observePlan(s, p.splits, v.Now)
-	if len(p.splits) == 0 || s.paused || c.isMoving(s) || !p.input.reported || !s.steady(v) {
+	if len(p.splits) == 0 || s.paused || c.isMoving(s) || !p.input.reported || !s.steady(v) ||
+		c.snapshots.applies(s, v.Now) {
 		return nil
 	}
 	for _, m := range p.splits {

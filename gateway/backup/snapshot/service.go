@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
@@ -47,6 +48,7 @@ type Service struct {
 	ctx     context.Context // cancelled when the node stops
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	taking  atomic.Int32 // the calls of Take that are running
 
 	mu      sync.Mutex
 	sources map[string]*source // by snapshot name

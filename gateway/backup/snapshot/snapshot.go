@@ -55,7 +55,7 @@ const (
 	// maxAttempts limits the attempts while the shard layout is unchanged, for example because a node is unresponsive.
 	// It is enough to outlast a failover.
 	maxAttempts = 8
-	// maxAttemptsWhileMoving limits the attempts while shards are being moved. It is higher because a rebalance
+	// maxAttemptsWhileMoving limits the attempts while shards are being moved. It is higher because a drain
 	// consists of many moves, each of which invalidates the attempt in progress.
 	maxAttemptsWhileMoving = 64
 	// retryDelay is the pause between two attempts.
@@ -71,12 +71,18 @@ func (e UnavailableError) Unwrap() error { return e.Cause }
 
 // Take returns a snapshot of the whole cluster. It starts over if a shard moves, splits or fails over meanwhile.
 func (svc *Service) Take(ctx context.Context) (*Snapshot, error) {
+	svc.taking.Add(1)
+	defer svc.taking.Add(-1)
 	snap, sources, err := svc.retry(ctx, reqSnapshot)
 	if err == nil {
 		sources.Close()
 	}
 	return snap, err
 }
+
+// IsTaking reports whether Take is running, which makes balancing wait. TakeAndFollow does not count, because a delayed
+// move would still end its change stream, and the snapshots that follow would delay every further move.
+func (svc *Service) IsTaking() bool { return svc.taking.Load() > 0 }
 
 // TakeAndFollow returns a snapshot of the whole cluster, along with the sources from which to read all changes after
 // the cut. The caller must close the sources.

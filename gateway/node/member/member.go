@@ -50,6 +50,8 @@ type Options struct {
 	Millicores func() int64
 	// MinReplicas returns min-replicas-to-write, or 0 if it is turned off.
 	MinReplicas func() int
+	// TakesSnapshot returns catalog.Resources.TakesSnapshot.
+	TakesSnapshot func() bool
 	// Target returns the connection options for the commands that warnings suggest.
 	Target func() suggest.Target
 	// JoinCommand returns the command that adds a node to the cluster, or "" if the node is isolated.
@@ -78,7 +80,7 @@ func (m *Member) Resources() catalog.Resources {
 		MaxMemory: config.MaxMemory, Memory: m.opts.Memory, Evicts: config.Policy != keyspace.NoEviction,
 		DiskFull: m.opts.Journal != nil && m.opts.Journal.Full(), Traffic: m.traffic.read(),
 		EvictsAllKeys: strings.HasPrefix(config.Policy.String(), "allkeys"), Vitals: m.vitals(),
-		MinReplicas: m.opts.MinReplicas(),
+		MinReplicas: m.opts.MinReplicas(), TakesSnapshot: m.opts.TakesSnapshot(),
 	}
 }
 

@@ -246,6 +246,7 @@ type Heartbeat struct {
 	Traffic       *Traffic       `protobuf:"bytes,24,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	Vitals        *Vitals        `protobuf:"bytes,25,opt,name=vitals,proto3" json:"vitals,omitempty"`
 	MinReplicas   uint32         `protobuf:"varint,27,opt,name=min_replicas,json=minReplicas,proto3" json:"min_replicas,omitempty"`
+	TakesSnapshot bool           `protobuf:"varint,28,opt,name=takes_snapshot,json=takesSnapshot,proto3" json:"takes_snapshot,omitempty"`
 	Observations  []*Observation `protobuf:"bytes,26,rep,name=observations,proto3" json:"observations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -391,6 +392,13 @@ func (x *Heartbeat) GetMinReplicas() uint32 {
 		return x.MinReplicas
 	}
 	return 0
+}
+
+func (x *Heartbeat) GetTakesSnapshot() bool {
+	if x != nil {
+		return x.TakesSnapshot
+	}
+	return false
 }
 
 func (x *Heartbeat) GetObservations() []*Observation {
@@ -2155,7 +2163,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\vRaftMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\fR\amessage\"\x90\x05\n" +
+	"\amessage\x18\x03 \x01(\fR\amessage\"\xb7\x05\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
@@ -2173,7 +2181,8 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x0fevicts_all_keys\x18\x17 \x01(\bR\revictsAllKeys\x12,\n" +
 	"\atraffic\x18\x18 \x01(\v2\x12.troupe.v1.TrafficR\atraffic\x12)\n" +
 	"\x06vitals\x18\x19 \x01(\v2\x11.troupe.v1.VitalsR\x06vitals\x12!\n" +
-	"\fmin_replicas\x18\x1b \x01(\rR\vminReplicas\x12:\n" +
+	"\fmin_replicas\x18\x1b \x01(\rR\vminReplicas\x12%\n" +
+	"\x0etakes_snapshot\x18\x1c \x01(\bR\rtakesSnapshot\x12:\n" +
 	"\fobservations\x18\x1a \x03(\v2\x16.troupe.v1.ObservationR\fobservations\"\xc9\x01\n" +
 	"\x06Vitals\x12'\n" +
 	"\x0fused_millicores\x18\x01 \x01(\rR\x0eusedMillicores\x12\x1e\n" +
