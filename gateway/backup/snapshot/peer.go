@@ -113,6 +113,9 @@ func (s *Sources) requestOne(
 		if chunk[0] == chunkFailed {
 			return nil, errors.New(string(chunk[1:]))
 		}
+		if response == nil && chunk[0] == chunkLast {
+			return chunk[1:], nil
+		}
 		if response = append(response, chunk[1:]...); chunk[0] == chunkLast {
 			return response, nil
 		}

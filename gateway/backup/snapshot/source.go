@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,10 +37,11 @@ type source struct {
 	cancel context.CancelFunc
 	idle   *time.Timer
 
-	mu     sync.Mutex // held while a request is handled
-	scans  []*shard.Scan
-	unsent []byte // the remainder of the last response
-	closed bool
+	mu       sync.Mutex // held while a request is handled
+	scans    []*shard.Scan
+	unsent   []byte // the remainder of the last response
+	response []byte // the buffer that nextOps reuses until the scans have visited every key
+	closed   bool
 
 	functionsMu sync.Mutex
 	functions   *script.Functions // the newest function libraries that a shard saw at the cut
@@ -124,20 +126,32 @@ func (s *source) handleRequest(req request) []byte {
 	return chunk
 }
 
-// nextOps builds the response to reqCopy.
+// nextOps builds the response to reqCopy. It reads every scan once, and then keeps reading those that make progress
+// until the response nearly fills a chunk, so that the speed does not depend on how many shards have keys left.
 func (s *source) nextOps() (response []byte, err error) {
-	response = []byte{1}
-	for _, scan := range s.scans {
-		ops, hasMore, scanErr := scan.Next(scanChunk)
-		if scanErr != nil {
-			err = scanErr
-		}
-		if hasMore {
-			response[0] = 0
+	response = append(s.response[:0], 0)
+	unfinished := map[*shard.Scan]bool{}
+	queue := slices.Clone(s.scans)
+	for i := 0; i < len(queue) && (i < len(s.scans) || len(response) < maxChunk-2*scanChunk); i++ {
+		scan := queue[i]
+		ops, hasMore, err := scan.Next(scanChunk)
+		if err != nil {
+			return nil, err
 		}
 		response = appendOps(response, scan.Index(), ops)
+		delete(unfinished, scan)
+		if hasMore {
+			unfinished[scan] = true
+		}
+		if hasMore && len(ops) >= scanChunk/2 {
+			queue = append(queue, scan)
+		}
 	}
-	return response, err
+	s.response = response
+	if len(unfinished) == 0 {
+		response[0], s.response = 1, nil
+	}
+	return response, nil
 }
 
 // cutStateHeaderSize is the size of the two numbers at the start of the response to reqCutState.

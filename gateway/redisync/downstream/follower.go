@@ -10,7 +10,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -191,8 +190,11 @@ func (f *follower) sendSnapshot() error {
 	}
 	f.setState(stateSending)
 	size := info.Size()
-	payload := io.MultiReader(strings.NewReader(fmt.Sprintf("$%d\r\n", size)), io.NewSectionReader(file, 0, size))
-	if _, err = io.Copy(f, payload); err != nil {
+	if _, err = fmt.Fprintf(f, "$%d\r\n", size); err != nil {
+		return err
+	}
+	// Each write waits for a turn of the event loop, which takes long on a busy node.
+	if _, err = io.CopyBuffer(f, io.NewSectionReader(file, 0, size), make([]byte, sendChunk)); err != nil {
 		return err
 	}
 	return f.waitUntilSent(0)

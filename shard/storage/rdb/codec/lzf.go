@@ -20,12 +20,16 @@ const (
 	// lzfGrowth is an upper bound on the ratio of uncompressed to compressed size.
 	lzfGrowth = maxMatch / minMatch
 
+	// hashedBytes is the length of the shortest match that the compressor finds. A match of minMatch bytes saves at
+	// most one byte, and such matches are so frequent in digits that they would take most of the time.
+	hashedBytes = 4
+
 	minHashBits, maxHashBits = 8, 14
 )
 
 // compressor is an LZF compressor. The zero value is ready for use.
 type compressor struct {
-	last []uint32 // last position of each 3-byte hash, offset by base
+	last []uint32 // last position of each hash, offset by base
 	base uint32   // entries up to base belong to earlier inputs
 }
 
@@ -43,15 +47,17 @@ func (c *compressor) append(dst, src []byte, minSaved int) []byte {
 	shift := uint(33-bits.Len(uint(len(last)))) & 31
 	limit := len(dst) + len(src) - minSaved
 	literal := 0 // start of the current literal run
-	for i := 0; i+minMatch < len(src) && len(dst)+i-literal < limit; i++ {
-		word := binary.LittleEndian.Uint32(src[i:i+4]) << 8
+	for i := 0; i+hashedBytes <= len(src) && len(dst)+i-literal < limit; i++ {
+		word := binary.LittleEndian.Uint32(src[i : i+4])
 		slot := &last[word*2654435761>>shift]
+		// An entry of an earlier input counts as position 0, because a branch on that would be unpredictable.
 		matchPos := int(*slot) - int(base)
+		matchPos &^= matchPos >> (bits.UintSize - 1)
 		*slot = base + uint32(i)
-		if matchPos < 0 || i-matchPos > maxDistance || binary.LittleEndian.Uint32(src[matchPos:matchPos+4])<<8 != word {
+		if binary.LittleEndian.Uint32(src[matchPos:matchPos+4]) != word || i == 0 || i-matchPos > maxDistance {
 			continue
 		}
-		n := minMatch + commonPrefix(src[i+minMatch:min(i+maxMatch, len(src))], src[matchPos+minMatch:])
+		n := hashedBytes + commonPrefix(src[i+hashedBytes:min(i+maxMatch, len(src))], src[matchPos+hashedBytes:])
 		dst = appendMatch(appendLiteral(dst, src[literal:i]), i-matchPos-1, n)
 		i += n - 1
 		literal = i + 1

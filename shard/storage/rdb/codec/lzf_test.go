@@ -34,15 +34,15 @@ func TestChecksumMatchesStandardLibrary(t *testing.T) {
 func compressBytewise(src []byte) (dst []byte) {
 	hashBits := min(max(minHashBits, bits.Len(uint(len(src)))), maxHashBits)
 	last, literal := map[uint32]int{}, 0
-	for i := 0; i+minMatch < len(src); i++ {
-		hash := binary.LittleEndian.Uint32(src[i:]) << 8 * 2654435761 >> (32 - hashBits)
+	for i := 0; i+hashedBytes <= len(src); i++ {
+		hash := binary.LittleEndian.Uint32(src[i:]) * 2654435761 >> (32 - hashBits)
 		from, found := last[hash]
 		last[hash] = i
 		n := 0
 		for found && i-from <= maxDistance && n < min(maxMatch, len(src)-i) && src[from+n] == src[i+n] {
 			n++
 		}
-		if n >= minMatch {
+		if n >= hashedBytes {
 			dst = appendMatch(appendLiteral(dst, src[literal:i]), i-from-1, n)
 			i, literal = i+n-1, i+n
 		}
