@@ -50,6 +50,7 @@ var everyday = []string{
 	// Hot keys and blocked clients
 	"hot-calls-crashes", "waits-in-failover", "dense-restarts",
 	// Planned changes
+	"restart-misses-writes", "restart-loads-slowly", "restart-all",
 	"moves", "safe-shutdown", "splits-and-crashes",
 	// Disks and power failures
 	"disks", "full-disks", "unsynced-blackouts",
@@ -73,6 +74,7 @@ var beforeMerge = []string{
 	"waits-on-hung-node", "waits-in-moves", "waits-of-departed-clients", "grouped-resets", "gather-backups",
 	"gather-by-policy",
 	// Planned changes
+	"restart-misses-writes", "restart-loads-slowly", "restart-all",
 	"small-node", "drained-nodes-stop", "restart-in-place", "replaced-replicas", "staggered-shutdowns",
 	"crashes-during-switchovers", "replaced-primaries", "key-pattern-changes", "splits", "splits-in-doubt",
 	"splits-and-blackouts", "distant-move", "join-during-export",
