@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/ledger"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/shadow"
 	"github.com/troupedb/troupe/shard/slot"
@@ -502,29 +503,27 @@ func diff(a, b string) string {
 	return strings.Join(out, "\n")
 }
 
-// At a cutover either node may also have the shard in its replica of the other, so neither counts its own copy.
-func TestCutoverDoesNotCountTowardMaxMemory(t *testing.T) {
-	var sourceMemory, targetMemory engine.Memory
-	limit := func(memory *engine.Memory) func(*engine.Options) {
-		return func(o *engine.Options) { o.Memory, o.Config.MaxMemory = memory, 1<<30 }
-	}
-	m := newShardFixture(t, 1, limit(&sourceMemory))
-	m.target = enginetest.New(t, shard.Commands(), limit(&targetMemory))
+// At a cutover either node may also have the shard in its replica of the other.
+func TestCutoverCountsShardOnce(t *testing.T) {
+	var memory engine.Memory
+	limit := func(o *engine.Options) { o.Memory, o.Config.MaxMemory = &memory, 1<<30 }
+	m := newShardFixture(t, 1)
+	m.target = enginetest.New(t, shard.Commands(), limit)
 	m.target.Engine.Close()
 	for range 60 {
 		m.randomChange()
 	}
 	m.begin()
-	if sourceMemory.Used() == 0 {
-		t.Error("the source does not count the shard before sealing it")
-	}
 	m.finish()
+	var replica ledger.Account
+	replica.Charge(&memory.Ledger, ledger.CopyOf(m.target.Engine.KS, ledger.Replica))
 	m.target.Engine.Tick(m.target.Now)
-	if source, target := sourceMemory.Used(), targetMemory.Used(); source != 0 || target != 0 {
-		t.Errorf("at the cutover the source counts %d bytes and the target %d, want 0", source, target)
+	size, _ := m.target.Engine.MemoryUsage()
+	if want := max(size, replica.Charged().Bytes); memory.Total() != want {
+		t.Errorf("at the cutover the target counts %d bytes, want %d", memory.Total(), want)
 	}
-	m.target.Engine.Tick(m.target.Now + 60_000)
-	if size, _ := m.target.Engine.MemoryUsage(); targetMemory.Used() != size {
-		t.Errorf("after the cutover the target counts %d bytes, want %d", targetMemory.Used(), size)
+	replica.Close()
+	if memory.Total() != size {
+		t.Errorf("after the cutover the target counts %d bytes, want %d", memory.Total(), size)
 	}
 }

@@ -72,7 +72,7 @@ func (t Transition) Narrow(count int) { t.e.Narrow(count) }
 
 // Open makes the shard serve its data under the given epoch.
 func (t Transition) Open(epoch uint64) {
-	t.e.PublishKeyCount()
+	t.e.PublishSize()
 	t.e.Open(epoch)
 }
 

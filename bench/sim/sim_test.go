@@ -84,6 +84,8 @@ var beforeMerge = []string{
 	"damage-and-power-loss",
 	// Slow disks and nodes
 	"slow-syncs", "hung-disks",
+	// Full nodes
+	"full-crashes", "full-cache-join", "dense-full-cache-restarts", "full-partial-repair", "full-writes-during-drain",
 	// Backups
 	"backups-late-holds", "backups-splits-on-disk", "backups-blackouts",
 }

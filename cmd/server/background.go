@@ -46,7 +46,6 @@ func (n *Node) tick(at time.Time, seq int) {
 			n.reportUnreachable()
 		}
 		m.SampleTraffic(eventloop.Working(n.driver))
-		n.memoryReporter.Observe(at)
 	}
 	if seq%ticksPerSecond == 0 {
 		n.shutdown.CheckDisk()

@@ -115,6 +115,8 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 			Node:        &env.Shards.Memory.Memory,
 		},
 	})
+	machineMemory := cmp.Or(n.Memory.ContainerLimit(), info.MachineBytes())
+	env.Shards.Memory.SetMachineMemory(machineMemory)
 	n.storage.AttachReplicas(m.replication, topo, n.cluster.Rejoined())
 	m.recovery = recovery.NewDriver(recovery.DriverOptions{
 		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Shards: env.Shards,
@@ -125,7 +127,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	n.movers = n.newMovers(cfg, n.cluster, m.replication)
 	m.Member = member.New(n.cluster, member.Options{
 		Clock: env.Clock, Topology: env.Topology, Shards: env.Shards, Lease: n.Server.Lease, Samples: n.Server.Samples,
-		Target: n.Server.Target, Memory: cmp.Or(n.Memory.ContainerLimit(), info.MachineBytes()), Linked: &env.Linked,
+		Target: n.Server.Target, Memory: machineMemory, Linked: &env.Linked,
 		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
 		Journal: n.storage.Journal(), Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
 		CPUTime: n.cpuTime, Millicores: n.millicores, TakesSnapshot: n.snapshots.IsTaking,

@@ -22,6 +22,7 @@ import (
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -368,6 +369,8 @@ var testSlots, _ = topology.NewSlots(
 
 func (n *node) Stall() Stall          { return Stall{} }
 func (n *node) DurableOffset() uint64 { return 0 }
+
+func (n *node) SetBudget(placement.Budget) {}
 
 func (n *node) UnusableReplicas() []topology.MemberNumber { return nil }
 

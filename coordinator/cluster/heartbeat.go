@@ -76,7 +76,8 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 		return
 	}
 	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion, observations: hs.observer.observations()}
-	if node := hs.self.serving.Load(); node != nil {
+	node := hs.self.serving.Load()
+	if node != nil {
 		h.loads, h.moves, h.resources = node.ShardLoads(), node.MoveProgress(), node.Resources()
 		h.durableOffset, h.unusableReplicas = node.DurableOffset(), node.UnusableReplicas()
 		h.stall = Stall{Description: node.Stall().Description, TimedOut: stalled}
@@ -87,6 +88,7 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 	hs.lease.sent(seq)
 	if st.IsLeader {
 		hs.leader.acceptHeartbeat(transport.From{ID: hs.self.id.ID, Incarnation: hs.self.incarnation}, h)
+		hs.leader.hasOwnReport.Store(node != nil)
 	} else {
 		hs.net.transport.Send(addr, kindHeartbeat, h.encode())
 	}

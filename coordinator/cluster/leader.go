@@ -47,6 +47,7 @@ type leader struct {
 
 	inbox              chan pendingHeartbeat // heartbeats that request a lease
 	rebalanceRequested atomic.Bool           // an immediate rebalance has been requested
+	hasOwnReport       atomic.Bool           // the reports include this node's resources
 	probing            sync.Map              // the IDs of the suspects that are being probed
 	stranded           strandedState
 
@@ -157,19 +158,18 @@ func (l *leader) acknowledge(heartbeats []pendingHeartbeat) {
 	if l.term == 0 {
 		return
 	}
-	responses := make([]catalog.HeartbeatResponse, len(heartbeats))
-	var epoch uint64
+	acks := make([]heartbeatAck, len(heartbeats))
 	l.store.read(func(s *catalog.State) {
-		epoch = s.Epoch()
 		for i, hb := range heartbeats {
 			if !l.reports.withholdsLease(s, hb) {
-				responses[i] = l.leases.Heartbeat(s, hb.id, hb.incarnation, l.opts.leaseNow())
+				response := l.leases.Heartbeat(s, hb.id, hb.incarnation, l.opts.leaseNow())
+				acks[i] = heartbeatAck{hb.seq, response, s.Epoch(), l.controller.Budget(s.ByID(hb.id))}
 			}
 		}
 	})
 	for i, hb := range heartbeats {
-		if responses[i] != catalog.NoResponse {
-			l.respond(hb, responses[i], epoch)
+		if acks[i].response != catalog.NoResponse {
+			l.respond(hb, acks[i])
 		}
 	}
 }
@@ -209,6 +209,7 @@ func (l *leader) tick() {
 			if l.rebalanceRequested.Swap(false) {
 				l.controller.Rebalance(v.Now)
 			}
+			v.LacksOwnReport = !l.hasOwnReport.Load()
 			actions = l.controller.Decide(s, v)
 			l.reports.density, l.reports.slow = l.controller.Density(), l.controller.SlowMembers()
 			l.checkStranded(s, v)
@@ -355,9 +356,8 @@ func (l *leader) acceptHeartbeat(from transport.From, h heartbeat) {
 	}
 }
 
-// respond sends the response to a heartbeat, along with the current catalog epoch.
-func (l *leader) respond(hb pendingHeartbeat, response catalog.HeartbeatResponse, epoch uint64) {
-	ack := heartbeatAck{hb.seq, response, epoch}
+// respond sends the response to a heartbeat.
+func (l *leader) respond(hb pendingHeartbeat, ack heartbeatAck) {
 	if hb.id == l.self.id.ID && hb.incarnation == l.self.incarnation {
 		l.lease.applyAck(ack)
 		return

@@ -98,6 +98,9 @@ func (h *leaseHolder) applyAck(a heartbeatAck) {
 		}
 		return
 	}
+	if node := h.self.serving.Load(); node != nil { // The reservations must precede the writes that the lease allows.
+		node.SetBudget(a.budget)
+	}
 	h.mu.Lock()
 	h.state.Acked(a.seq, a.epoch)
 	if a.seq == h.lastSeq {

@@ -253,10 +253,18 @@ type heartbeatAck struct {
 	seq      uint64
 	response catalog.HeartbeatResponse
 	epoch    uint64 // the catalog epoch at the time of the response
+	budget   placement.Budget
 }
 
 func (a *heartbeatAck) encode() []byte {
-	return troupev1.Encode(&troupev1.HeartbeatAck{Sequence: a.seq, Response: uint32(a.response), Epoch: a.epoch})
+	m := &troupev1.HeartbeatAck{
+		Sequence: a.seq, Response: uint32(a.response), Epoch: a.epoch,
+		Reservations: map[uint32]int64{}, MaxServed: a.budget.MaxServed, MayEvict: a.budget.MayEvict,
+	}
+	for first, bytes := range a.budget.Reservations {
+		m.Reservations[uint32(first)] = bytes
+	}
+	return troupev1.Encode(m)
 }
 
 func parseHeartbeatAck(b []byte) (heartbeatAck, error) {
@@ -264,7 +272,12 @@ func parseHeartbeatAck(b []byte) (heartbeatAck, error) {
 	v := validator{troupev1.Decode(b, &m)}
 	response := catalog.HeartbeatResponse(v.below(m.Response, int(catalog.UnknownIncarnation)+1))
 	v.require(response != catalog.NoResponse && m.Epoch != 0) // An incomplete message must not grant a lease.
-	return heartbeatAck{m.Sequence, response, m.Epoch}, v.err
+	budget := placement.Budget{MaxServed: v.count(m.MaxServed), MayEvict: m.MayEvict}
+	v.require(len(m.Reservations) <= catalog.MaxShards)
+	for first, bytes := range m.Reservations {
+		budget.Reserve(v.below(first, topology.SlotCount), v.count(bytes))
+	}
+	return heartbeatAck{m.Sequence, response, m.Epoch, budget}, v.err
 }
 
 func encodeResult(r catalog.Result) []byte {

@@ -34,8 +34,9 @@ func TestMessages(t *testing.T) {
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
-	a := heartbeatAck{9, catalog.UnknownIncarnation, 1 << 40}
-	if got, err := parseHeartbeatAck(a.encode()); err != nil || got != a {
+	a := heartbeatAck{9, catalog.UnknownIncarnation, 1 << 40,
+		placement.Budget{Reservations: map[int]int64{1024: 5}, MaxServed: 7, MayEvict: true}}
+	if got, err := parseHeartbeatAck(a.encode()); err != nil || !reflect.DeepEqual(got, a) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	wait := catalog.JoinWait{
@@ -78,7 +79,8 @@ func TestBadMessages(t *testing.T) {
 	}
 	report := Report{Heartbeats: []HeartbeatAge{{1, 300, ""}}, Keys: []int64{1, 300}, Moves: move}
 	encoded := map[string][]byte{
-		"heartbeat": h.encode(), "ack": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": report.encode(),
+		"heartbeat": h.encode(), "ack": (&heartbeatAck{seq: 300, response: catalog.Ack, epoch: 7}).encode(),
+		"report": report.encode(),
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),
 	}
 	for name, parse := range parsers {
@@ -97,7 +99,7 @@ func TestBadMessages(t *testing.T) {
 			(&heartbeat{moves: []Move{{Shard: -1}}}).encode(),
 			troupev1.Encode(&troupev1.Heartbeat{Stall: make([]byte, maxStallText+1)}),
 		},
-		"ack":    {nil, (&heartbeatAck{1, catalog.UnknownIncarnation + 1, 1}).encode()},
+		"ack":    {nil, (&heartbeatAck{seq: 1, response: catalog.UnknownIncarnation + 1, epoch: 1}).encode()},
 		"result": {nil, troupev1.Encode(&troupev1.ProposalResult{Epoch: 1, Member: 1 << 20})},
 		"report": {(&Report{Keys: []int64{Unknown - 1}}).encode()},
 	} {

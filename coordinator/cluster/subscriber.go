@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // Snapshot is the state of the cluster that a node must act on. It is immutable.
@@ -60,6 +61,8 @@ var ErrSuperseded = errors.New("this incarnation has been superseded")
 type Reporter interface {
 	// Resources returns this node's room for data and its traffic.
 	Resources() catalog.Resources
+	// SetBudget receives what the leader has concluded from the reports of all nodes. It must not modify the budget.
+	SetBudget(placement.Budget)
 	// ShardLoads returns the loads of this node's shards.
 	ShardLoads() []catalog.ShardLoad
 	// MoveProgress returns the progress of this node's outgoing shard moves and full syncs.

@@ -54,6 +54,7 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 		return false
 	}
 	tb.holdParents(prev, topo)
+	tb.Memory.Place(topo)
 	tb.Topology.Advance(topo)
 	if tb.opts.Log != nil {
 		tb.opts.Log.EnablePatches(keyspace.MinPatchBytes)

@@ -33,7 +33,7 @@ func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *eng
 				e.Close()
 			}
 			e.Adopt(ks, topology.Base{}, tb.opts.Clock.UnixMilli())
-			e.PublishKeyCount()
+			e.PublishSize()
 			e.Open(e.Epoch())
 			e.FlushEffects()
 		}

@@ -70,9 +70,6 @@ const (
 // Seal starts sealing e on behalf of s; see Engine.Seal.
 func (s Sealer) Seal(e *Engine) {
 	e.assignment.sealers |= s
-	if e.memory.limited {
-		e.reportMemory(1) // see cutoverBytes
-	}
 	if e.assignment.sealing {
 		return
 	}

@@ -41,7 +41,7 @@ func CallAllowance(maxMemory int64) int64 {
 // callRoom returns how many more bytes the running calls may take, which can be negative. They may use whatever is free
 // of maxmemory, and their allowance even if the data has already exceeded it.
 func (m *Memory) callRoom() int64 {
-	limit := m.limit.Load()
+	limit := m.Limit()
 	if limit == 0 {
 		return math.MaxInt
 	}
@@ -58,7 +58,7 @@ func (m *Memory) bufferRoom() int { return int(max(m.callRoom()/BufferCopies, or
 // also applies to a single value.
 func (m *Memory) ReplyRoom(cfg *Config) int {
 	room := int(max(m.callRoom()/replyCopies, MinMessageBytes))
-	if limit := m.limit.Load(); limit > 0 { // By default, a client with a larger reply would be disconnected.
+	if limit := m.Limit(); limit > 0 { // By default, a client with a larger reply would be disconnected.
 		room = min(room, int(CallAllowance(limit)))
 	}
 	if cfg != nil && cfg.MaxReplyIsSet {
@@ -70,7 +70,7 @@ func (m *Memory) ReplyRoom(cfg *Config) int {
 // ShareWithReply lowers the limit of w to the room that is left, once the running calls have used half of their
 // allowance. A call could otherwise take all of the allowance and a reply of the maximum size as well.
 func (m *Memory) ShareWithReply(w *reply.Writer) {
-	if limit := m.limit.Load(); limit > 0 && m.callGrowth.Load() > CallAllowance(limit)/2 {
+	if limit := m.Limit(); limit > 0 && m.callGrowth.Load() > CallAllowance(limit)/2 {
 		w.Tighten(m.bufferRoom())
 	}
 }

@@ -14,7 +14,7 @@ const maxDormantMillis = 1000
 func (e *Engine) CheckDormant(now int64) {
 	t, roles := &e.transfers, e.branches.roles
 	if e.assignment.closed || e.assignment.sealing || e.SagaCount() > 0 || e.KS.Txns.Len() > 0 ||
-		roles != nil && !roles.home.Idle() || len(t.scans) > 0 || t.arrival != (arrival{}) {
+		roles != nil && !roles.home.Idle() || len(t.scans) > 0 {
 		return
 	}
 	for db := range keyspace.Databases {

@@ -507,7 +507,6 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	e.resendNotifications(now)
 	e.tracking.updateObserver(e.KS)
 	hasMore = e.transfers.collectRetired() || hasMore
-	e.transfers.arrival.expire(now)
 	e.tickSampling(now)
 	e.forgetLastCommand()
 	e.publishStats()

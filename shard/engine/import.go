@@ -172,7 +172,6 @@ func (e *Engine) EndImport(now int64) error {
 	e.transfers.incoming = nil
 	e.installKeyspace(imp.ks)
 	e.transfers.origin = changelog.OpenInfo{From: changelog.Moved, Move: imp.move}
-	e.transfers.arrival = arrival{bytes: e.KS.Arena.Footprint(), at: now}
 	e.clock.resume(e.KS, now)
 	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)

@@ -156,27 +156,21 @@ func (c *Ctx) Undoable(change func() bool) {
 	keep = change()
 }
 
-const (
-	// uncheckedPadding is the number of zero bytes that a command may add to a string without checking maxmemory.
-	uncheckedPadding = 4 << 10
-	// Padding may take the node over maxmemory by 1/overshootDivisor of the limit or by minOvershoot bytes, whichever
-	// is more. Some overshoot is allowed because Redis also lets a write exceed the limit and evicts afterwards.
-	overshootDivisor = 4
-	minOvershoot     = 16 << 20
-)
+// uncheckedPadding is the number of zero bytes that a command may add to a string without checking for room.
+const uncheckedPadding = 4 << 10
 
 // MayPad reports whether there is enough memory to extend a string by n zero bytes, and replies with an error if there
 // is not. The usual maxmemory check before each command is not sufficient, because a 30-byte request can allocate 512
 // MB. If maxmemory is set and the engine does not know the node's memory use, as in a script's workspace, all large
 // padding is refused. Writes from an upstream server are never refused.
 func (c *Ctx) MayPad(n int) bool {
-	e, limit := c.engine, c.Cfg.MaxMemory
-	if n <= uncheckedPadding || limit == 0 || c.Cfg.HasUpstream() {
+	e := c.engine
+	if n <= uncheckedPadding || c.Cfg.MaxMemory == 0 && e.memory.node == nil || c.Cfg.HasUpstream() {
 		return true
 	}
 	if e.memory.node != nil {
 		e.reportMemory(1) // earlier commands of the same transaction have not been counted yet
-		if e.memory.node.Used()+int64(n+c.KS.JournaledBytes()) <= limit+max(limit/overshootDivisor, minOvershoot) {
+		if e.memory.node.Fits(int64(n + c.KS.JournaledBytes())) {
 			return true
 		}
 		if c.KS.Journaling() {

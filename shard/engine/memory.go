@@ -7,33 +7,28 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/evict"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/ledger"
 )
 
-// Memory counts the bytes of data on a node, which is what maxmemory limits. Data means the shards that the node serves
-// and its replicas of other nodes' shards. Memory is safe for concurrent use.
+// Memory is a node's ledger, along with the memory that does not count toward maxmemory. It is safe for concurrent use.
 //
 // If maxmemory is set, each shard reports its size at the end of every command. Otherwise it reports on every tick.
 type Memory struct {
-	limit       atomic.Int64 // maxmemory, or 0 for no limit
 	granularity atomic.Int64 // smallest size change that a shard reports, in bytes
 	// nothingToEvict is set if no key can be evicted. A shard clears it as soon as it has an evictable key again.
 	nothingToEvict atomic.Bool
-	_              [64]byte
+	// machine is the argument of SetMachineMemory, and maxServed that of SetMaxServed.
+	machine, maxServed atomic.Int64
+	// EvictsForRepairs is set while the catalog's leader lets nodes evict keys to make room for missing replicas.
+	EvictsForRepairs atomic.Bool
 
-	shards atomic.Int64 // bytes of the shards that this node serves
-	// Replicas is the size in bytes of this node's replicas of other nodes' shards.
-	Replicas atomic.Int64
-	_        [64]byte
-
-	// Transit is the size in bytes of shards and replicas that are being imported or are waiting to be freed. They do
-	// not count toward maxmemory, because the same keys are counted elsewhere.
-	Transit atomic.Int64
+	ledger.Ledger
 	// FreeingShards and FreeingReplicas count the shards with deleted values whose memory has not been freed yet.
 	FreeingShards, FreeingReplicas atomic.Int64
 
 	// callOverhead and callGrowth are the sums of the fields of branchMemory.
 	callOverhead, callGrowth atomic.Int64
-	// Backlogs holds the changes that wait for the backup archive. They do not count toward maxmemory either.
+	// Backlogs holds the changes that wait for the backup archive. They do not count toward maxmemory.
 	Backlogs backlog.Pool
 }
 
@@ -46,28 +41,39 @@ const (
 
 // SetLimit sets maxmemory in bytes. Zero means no limit.
 func (m *Memory) SetLimit(limit int64) {
-	m.limit.Store(limit)
+	m.Ledger.SetLimit(limit)
 	m.granularity.Store(max(limit/granularityDivisor, minGranularity))
 	m.nothingToEvict.Store(false)
 }
 
-// Limit returns maxmemory in bytes, or 0 if there is no limit.
-func (m *Memory) Limit() int64 { return m.limit.Load() }
+// SetMachineMemory sets the bytes that Fits allows a node without maxmemory. Zero means no limit.
+func (m *Memory) SetMachineMemory(bytes int64) { m.machine.Store(bytes) }
 
-// Limited reports whether maxmemory is set.
-func (m *Memory) Limited() bool { return m.limit.Load() > 0 }
+// SetMaxServed sets the size in bytes to which the node's shards can grow before one of their replicas runs out of
+// memory. Zero means no limit.
+func (m *Memory) SetMaxServed(bytes int64) { m.maxServed.Store(bytes) }
 
-// Used returns the bytes that count toward maxmemory.
-func (m *Memory) Used() int64 { return m.shards.Load() + m.Replicas.Load() }
+// One allocation may take the node over maxmemory by 1/overshootDivisor of the limit or by minOvershoot bytes,
+// whichever is more, because Redis also lets a write exceed the limit and evicts afterwards.
+const (
+	overshootDivisor = 4
+	minOvershoot     = 16 << 20
+)
+
+// Fits reports whether the node and its replicas have room for n more bytes in one of its shards. It reserves nothing.
+func (m *Memory) Fits(n int64) bool {
+	if most := m.maxServed.Load(); most > 0 && n > minOvershoot && m.Used()-m.Replicas.Load()+n > most {
+		return false
+	}
+	most := m.machine.Load()
+	if limit := m.Limit(); limit > 0 {
+		most = limit + max(limit/overshootDivisor, minOvershoot)
+	}
+	return most <= 0 || m.Total()+n <= most
+}
 
 // Freeing reports whether Used includes deleted values whose memory has not been freed yet.
 func (m *Memory) Freeing() bool { return m.FreeingShards.Load() > 0 || m.FreeingReplicas.Load() > 0 }
-
-// OverLimit reports whether the node's data exceeds maxmemory.
-func (m *Memory) OverLimit() bool {
-	limit := m.limit.Load()
-	return limit > 0 && m.Used() > limit
-}
 
 // NothingToEvict reports whether the last pass over all shards found no evictable key, and no shard has gained one
 // since.
@@ -84,22 +90,24 @@ func (m *Memory) SetEvictable() { m.nothingToEvict.Store(false) }
 type memoryAccount struct {
 	node    *Memory // nil if the shard's memory is not accounted for
 	limited bool    // maxmemory is set
-	bytes   int64   // the shard's contribution to Memory.shards
-	transit int64   // the shard's contribution to Memory.Transit
+	// current is charged with the shard's keyspace, and arriving with that of an import.
+	current, arriving ledger.Account
+	retired           int64 // the size of the keyspaces that wait to be freed, which is a part of Memory.Transit
 }
 
-// setBytes reports the size of the data that the shard serves, if it has changed by at least minChange bytes.
-func (a *memoryAccount) setBytes(n, minChange int64) {
-	if change := n - a.bytes; change >= minChange || change <= -minChange || a.bytes == 0 && n != 0 {
-		a.bytes = n
-		a.node.shards.Add(change)
+// reportTransfers reports the data that the shard holds besides its keyspace.
+func (a *memoryAccount) reportTransfers(t *transfers) {
+	if imp := t.incoming; imp != nil && imp.ks != nil {
+		a.arriving.Charge(&a.node.Ledger, ledger.CopyOf(imp.ks, ledger.Idle))
+	} else {
+		a.arriving.Close()
 	}
-}
-
-// setTransit reports the size of the data that the shard holds but does not serve.
-func (a *memoryAccount) setTransit(n int64) {
-	a.node.Transit.Add(n - a.transit)
-	a.transit = n
+	var retired int64
+	for _, ks := range t.retired {
+		retired += ks.Arena.Footprint()
+	}
+	a.node.Transit.Add(retired - a.retired)
+	a.retired = retired
 }
 
 // MemoryUsage returns the shard's size as counted toward maxmemory, and its resident size, which includes
@@ -108,45 +116,15 @@ func (e *Engine) MemoryUsage() (used, resident int64) {
 	return e.KS.Arena.Footprint(), e.KS.Arena.ResidentFootprint()
 }
 
-// arrivalGraceMillis is how long the data of a moved shard stays in transit on its new primary.
-const arrivalGraceMillis = 2000
-
-// arrival records the size in bytes of a shard that a move has just brought to this node, and the Unix time in
-// milliseconds at which it arrived.
-type arrival struct{ bytes, at int64 }
-
-// expire forgets the arrival once its grace period is over, or if the clock has been set back by as much.
-func (a *arrival) expire(now int64) {
-	if max(now-a.at, a.at-now) >= arrivalGraceMillis {
-		*a = arrival{}
-	}
-}
-
-// cutoverBytes returns how many bytes of an open shard are in transit because of a move's cutover.
-//
-// The source and the target apply the cutover at different times, and either may hold the other's replica. Such a node
-// briefly has the shard twice, which must not cause eviction. The source therefore stops counting the shard when it is
-// sealed, and the target starts counting the imported data only after a grace period. The parent of a split counts
-// again once it has freed the keys that it dropped, because their size is unknown until then.
-func (e *Engine) cutoverBytes() int64 {
-	switch {
-	case !e.memory.limited || e.assignment.closed:
-		return 0
-	case e.assignment.sealers&SealForMove != 0, e.KS.HasDropped():
-		return e.KS.Arena.Footprint()
-	case e.transfers.arrival.bytes == 0:
-		return 0
-	}
-	return min(e.transfers.arrival.bytes, e.KS.Arena.Footprint())
-}
-
 // reportMemory reports the shard's size to the node's Memory if it has changed by at least minChange bytes.
 func (e *Engine) reportMemory(minChange int64) {
-	size, freeing := e.KS.Arena.Footprint()-e.cutoverBytes(), e.KS.HasGarbage()
+	kind, freeing := ledger.Primary, e.KS.HasGarbage()
 	if e.assignment.closed {
-		size, freeing = 0, false
+		kind, freeing = ledger.Idle, false
 	}
-	e.memory.setBytes(size, minChange)
+	if c := ledger.CopyOf(e.KS, kind); c.Differs(e.memory.current.Charged(), minChange) {
+		e.memory.current.Charge(&e.memory.node.Ledger, c)
+	}
 	if freeing != e.Stats.Freeing.Load() {
 		e.Stats.Freeing.Store(freeing)
 		if freeing {

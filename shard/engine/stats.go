@@ -28,10 +28,8 @@ type Stats struct {
 
 // publishStats updates the statistics that other goroutines may read.
 func (e *Engine) publishStats() {
-	e.Stats.Resident.Store(e.KS.Arena.ResidentFootprint())
-	e.Stats.Used.Store(e.KS.Arena.Footprint())
 	e.Stats.Utilization.Store(int64(1000 * e.KS.Arena.Utilization()))
-	e.PublishKeyCount()
+	e.PublishSize()
 	e.Stats.ChangeCount.Store(e.Changes)
 	e.Stats.CommandCount.Store(e.Commands)
 	hits, misses := e.KS.Lookups()
@@ -43,17 +41,15 @@ func (e *Engine) publishStats() {
 	}
 	if e.memory.node != nil {
 		e.reportMemory(1)
-		transit := e.transfers.footprint() + e.cutoverBytes()
-		if e.assignment.closed {
-			transit += e.KS.Arena.Footprint()
-		}
-		e.memory.setTransit(transit)
+		e.memory.reportTransfers(&e.transfers)
 	}
 }
 
-// PublishKeyCount updates Stats.Keys without waiting for the next Tick. It is called when a shard opens, so that the
-// number of lost keys can be reported even if the node fails before that Tick.
-func (e *Engine) PublishKeyCount() {
+// PublishSize updates Stats.Keys, Used and Resident without waiting for the next Tick. It is called when a shard opens,
+// so that no heartbeat reports it as empty, and its lost keys can be counted even if the node fails before that Tick.
+func (e *Engine) PublishSize() {
+	e.Stats.Resident.Store(e.KS.Arena.ResidentFootprint())
+	e.Stats.Used.Store(e.KS.Arena.Footprint())
 	keys := 0
 	for db := range keyspace.Databases {
 		keys += e.KS.Len(db)

@@ -14,7 +14,6 @@ import (
 type transfers struct {
 	export   *export              // nil unless the shard is moving away
 	incoming *importState         // nil unless the shard is arriving
-	arrival  arrival              // the latest import, until its grace period ends
 	origin   changelog.OpenInfo   // where the shard's current data came from
 	scans    []*SnapshotScan      // scans in progress, including the export's
 	retired  []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
@@ -59,17 +58,6 @@ func (t *transfers) collectRetired() (hasMore bool) {
 		t.retired = t.retired[1:]
 	}
 	return len(t.retired) > 0
-}
-
-// footprint returns the size in bytes of the data that is arriving or has yet to be freed.
-func (t *transfers) footprint() (n int64) {
-	if imp := t.incoming; imp != nil && imp.ks != nil {
-		n += imp.ks.Arena.Footprint()
-	}
-	for _, ks := range t.retired {
-		n += ks.Arena.Footprint()
-	}
-	return n
 }
 
 // releaseLocks releases the locks of a saga that has ended. It first lets the snapshot scans copy the locked keys,

@@ -54,7 +54,10 @@ type View struct {
 	Raft             Raft
 	// Loads holds the shards' reported loads. It may be nil.
 	Loads *Loads
-	At    int64 // timestamp for entries, in Unix milliseconds
+	// LacksOwnReport is set until Loads has the leader's own resources. After a restart of the cluster, the leader
+	// cannot tell before then whether the members have limits.
+	LacksOwnReport bool
+	At             int64 // timestamp for entries, in Unix milliseconds
 	// LastHeartbeat returns the latest heartbeat from m's current incarnation, or false if there is none. If
 	// LastHeartbeat is nil, every member is assumed to have just sent a heartbeat.
 	LastHeartbeat func(m *Member) (HeartbeatInfo, bool)
@@ -142,6 +145,7 @@ type Controller struct {
 	splits           splitTimers
 	patternChange    patternChange
 	relief           relief
+	memory           budgeting
 	policy           placement.Policy
 	density          placement.Density
 	plan             *Plan      // nil if there is none, or if it was out of date
@@ -160,7 +164,7 @@ type memberState struct {
 // NewController returns a Controller for a leader whose term starts at now.
 func NewController(now int64) *Controller {
 	return &Controller{
-		membersChangedAt: now, settledAt: now + settleTime,
+		membersChangedAt: now, settledAt: now + settleTime, memory: budgeting{measuredAt: now},
 		downSince: map[uint64]int64{}, upSince: map[uint64]int64{},
 		nonMemberSince: map[uint64]int64{}, issuedAt: map[string]int64{},
 		moves:  moveHistory{running: map[int]route{}, failedAt: map[route]int64{}},
@@ -193,6 +197,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, c.abortPatternChange(s, v)...)
 	actions = append(actions, c.abortMoves(s)...)
 	in := s.planInput(v.Loads, c.proposedMoves, &c.moves)
+	c.updateBudgets(s, v, in)
 	actions = append(actions, c.reliefActions(s, v, in)...)
 	actions = append(actions, c.chooseMode(s, v, in.cluster.Room())...)
 	actions = append(actions, c.followPlan(s, v, in)...)
@@ -205,7 +210,7 @@ func (c *Controller) PlanRequest() *PlanInput { return c.planRequest }
 
 // SetPlan delivers a plan, which may stem from any earlier request. Decide discards it if it is out of date.
 func (c *Controller) SetPlan(p *Plan, now int64) {
-	c.plan, c.plannedAt = p, now
+	c.plan, c.plannedAt, c.memory.steps = p, now, p.steps
 	c.relief.checked, c.relief.lacksRoom = p.input.slow, p.lacksRoom
 }
 

@@ -37,6 +37,7 @@ func (s *State) placementCluster(loads *Loads) placement.Cluster {
 	for i := range s.shards {
 		c.Shards[i] = s.placementShard(i, loads)
 	}
+	s.estimateLoads(c.Shards)
 	return c
 }
 

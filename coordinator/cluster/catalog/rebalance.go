@@ -42,6 +42,9 @@ func (s *State) mustAbortMove(sh *shard) bool {
 
 // followPlan begins the steps or the split of the current plan. If there is no such plan, it requests one.
 func (c *Controller) followPlan(s *State, v View, in *PlanInput) []Action {
+	if !c.memory.trusts(in.cluster, v.Now) {
+		return nil
+	}
 	if !c.plan.matchesLayout(in) || v.Now-c.plannedAt >= replanInterval && !c.plan.matchesMeasurements(in) {
 		c.plan, c.planRequest = nil, in
 		return nil

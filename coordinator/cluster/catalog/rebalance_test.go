@@ -169,6 +169,10 @@ func TestMovesForCommandRate(t *testing.T) {
 // maxmemory, and that shards do move if the capacities stay unequal.
 func TestNewMaxMemoryMovesNothing(t *testing.T) {
 	r := newBalanceTest(t)
+	r.reportOps(0, 0, 0, 0)
+	for i := range r.loads.shards {
+		r.loads.shards[i].Load = 1 // Even an empty shard has a size.
+	}
 	r.loads.ReportResources(1, Resources{Memory: 4 << 30})
 	r.loads.ReportResources(2, Resources{Memory: 4 << 30})
 	r.expectNoActions(0, 10_000)

@@ -20,7 +20,7 @@ const (
 )
 
 // crowdedPercent is the use of any member's capacity at which a quarantine ends, because the cluster needs the memory.
-// It is above what drainMargin allows, so that the quarantine does not begin again.
+// It is above what placement.DrainMargin allows, so that the quarantine does not begin again.
 const crowdedPercent = 93
 
 // Obstacle is why a slow member is not quarantined.

@@ -13,9 +13,6 @@ import (
 // The leader checks an operator's drain, move or split for room before it proposes the entry, because loads are not
 // part of the replicated state.
 
-// drainMargin is the inverse of the margin that the data needs on each member after a drain.
-const drainMargin = 8
-
 // Shortage is the reason for the refusal TargetFull, with its numbers. It implements error.
 type Shortage struct {
 	Node          string // the member's name
@@ -67,17 +64,17 @@ func (s *State) RoomCheck(e *Entry, loads *Loads) func() *Shortage {
 	return func() *Shortage { return members.describe(checkDrain(c, drained...)) }
 }
 
-// checkDrain is like placement.Cluster.CheckDrain, but requires drainMargin within each member's capacity.
+// checkDrain is like placement.Cluster.CheckDrain, but requires placement.DrainMargin within each member's capacity.
 func checkDrain(c placement.Cluster, drained ...topology.MemberNumber) *placement.Shortage {
 	capacities := map[topology.MemberNumber]int64{}
 	c.Members = slices.Clone(c.Members)
 	for i := range c.Members {
 		m := &c.Members[i]
-		m.Limit, capacities[m.Number] = m.Capacity-m.Capacity/(drainMargin+1), m.Capacity
+		m.Limit, capacities[m.Number] = m.Capacity-m.Capacity/(placement.DrainMargin+1), m.Capacity
 	}
 	short := c.CheckDrain(drained...)
 	if short != nil {
-		short.Needed, short.Limit = short.Needed+short.Needed/drainMargin, capacities[short.Member]
+		short.Needed, short.Limit = short.Needed+short.Needed/placement.DrainMargin, capacities[short.Member]
 	}
 	return short
 }

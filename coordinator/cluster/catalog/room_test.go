@@ -104,9 +104,27 @@ func TestCacheIsRepairedAlthoughFull(t *testing.T) {
 		s.shards[0].forget(2)
 		s.shards[0].Wanted = topology.MemberSet{}
 		loads.ReportResources(3, Resources{MaxMemory: 50 << 20, Evicts: evicts})
-		moves := ComputePlan(s.PlanInput(loads)).Moves()
-		if repaired := len(moves) > 0 && moves[0].Reason == placement.Repair; repaired != evicts {
-			t.Errorf("with eviction %v, the plan is %v", evicts, moves)
+		c := NewController(0)
+		for _, now := range []int64{evictionDelay - 1, evictionDelay} {
+			in := s.PlanInput(loads)
+			c.updateBudgets(s, View{Now: now, Loads: loads}, in)
+			moves, want := ComputePlan(in).Moves(), evicts && now == evictionDelay
+			if repaired := len(moves) > 0 && moves[0].Reason == placement.Repair; repaired != want {
+				t.Errorf("with eviction %v, the plan after %d ms is %v", evicts, now, moves)
+			}
 		}
+	}
+}
+
+func TestStepsWaitForLimitOfStartingMember(t *testing.T) {
+	s, _, loads := newRoomTest(t, 100, 100)
+	c, b := s.placementCluster(loads), budgeting{}
+	markUnmeasured(c, loads)
+	if b.trusts(c, maxMeasurementWait-1) || !b.trusts(c, maxMeasurementWait) {
+		t.Error("the steps do not wait for the limit, or wait for too long")
+	}
+	c.Members[0].Avoid = []topology.MemberNumber{2}
+	if steps := c.Repair(); len(steps) > 0 {
+		t.Errorf("the member with an unknown limit gets %v", steps)
 	}
 }

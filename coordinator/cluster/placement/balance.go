@@ -23,11 +23,8 @@ const (
 
 // Balance returns the next steps that lower the cost, in order. Each assumes that the earlier steps, and the changes in
 // progress, have finished; see Startable. It should be called only when Repair finds nothing to do.
-//
-// It ignores the limit of a member that evicts keys only if that member is nearly full. A full cache never gains room,
-// so it could not be balanced otherwise.
 func (c Cluster) Balance() (steps []Step) {
-	p := newBalancer(c.allowingEviction(crowdedFill))
+	p := newBalancer(c)
 	for len(steps) < maxSteps && p.trials < maxTrials {
 		round := p.balanceRound(maxSteps - len(steps))
 		if len(round) == 0 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/ledger"
 	"pgregory.net/rapid"
 )
 
@@ -23,7 +24,7 @@ func drawMembers(t *rapid.T, most int) []Member {
 func drawCluster(t *rapid.T) *model {
 	m := newModel(t, rapid.IntRange(1, 32).Draw(t, "shards"), rapid.IntRange(1, 4).Draw(t, "factor"))
 	m.Members = drawMembers(t, 9)
-	m.Spread = rapid.IntRange(0, 4).Draw(t, "spread")
+	m.Spread, m.MayEvict = rapid.IntRange(0, 4).Draw(t, "spread"), rapid.Bool().Draw(t, "may evict")
 	number := rapid.Map(rapid.IntRange(1, len(m.Members)+1), func(n int) topology.MemberNumber {
 		return topology.MemberNumber(n)
 	})
@@ -50,7 +51,7 @@ func drawCluster(t *rapid.T) *model {
 
 // totalCost computes the cost of a placement from scratch.
 func totalCost(c Cluster) (sum cost) {
-	p := newBalancer(c.allowingEviction(crowdedFill))
+	p := newBalancer(c)
 	for _, n := range p.byPrimaryLoad {
 		sum = sum.plus(p.nodeCost(n), 1)
 	}
@@ -116,7 +117,16 @@ func TestPlansAreValid(t *testing.T) {
 					}
 					n := m.Members[number-1]
 					used[number] += s.Load
-					lacksRoom := n.DiskFull || n.Limit > 0 && !n.Evicts && used[number] > n.Limit
+					limit, isRepair := n.Limit, move.Reason == Repair || move.Reason <= Evacuate
+					if isRepair && (s.Stale.Contains(number) || m.Usage()[number].PrimaryBytes == 0) {
+						limit += ledger.Overdraft(limit)
+					} else if isRepair && slices.ContainsFunc(m.Members, func(holder Member) bool {
+						return holder.State == topology.Leaving && s.Holders.Contains(holder.Number)
+					}) {
+						limit += limit / drainTolerance
+					}
+					lacksRoom := n.DiskFull ||
+						limit > 0 && !(isRepair && n.Evicts && m.MayEvict) && used[number] > limit
 					if n.State != topology.Up || lacksRoom && !(forced && number == move.To) {
 						t.Fatalf("%+v gives %d bytes to %+v", move, s.Load, n)
 					}
@@ -308,7 +318,7 @@ func joinCache(t *testing.T, shards int, percent float64) {
 				if s := m.Shards[move.Shard]; !s.Holders.Contains(n) {
 					used[n] += s.Load
 				}
-				if percent < 100 && used[n] > 100*mb {
+				if !m.Shards[move.Shard].Holders.Contains(n) && used[n] > 100*mb {
 					t.Fatalf("with %d shards, %+v fills a member to %d bytes", shards, move, used[n])
 				}
 			}

@@ -17,6 +17,8 @@ type Cluster struct {
 	Spread int
 	// Dense is set if all shards should have the same layout. Spread then has no effect.
 	Dense bool
+	// MayEvict is set if a repair may make members evict keys, because no missing member is expected back soon.
+	MayEvict bool
 }
 
 // Member describes a member that can hold shards.
@@ -37,6 +39,8 @@ type Member struct {
 	Limit int64
 	// Evicts is set if the member evicts keys at its limit instead.
 	Evicts bool
+	// Unmeasured is set if it is not known yet how much room the member has. It is then given no replica.
+	Unmeasured bool
 	// DiskFull is set if the member cannot store more on its disk.
 	DiskFull bool
 	// Avoid lists the members that this member has recently been unable to send data to.
@@ -85,13 +89,11 @@ func (c Cluster) after(steps ...Step) Cluster {
 	return c
 }
 
-// allowingEviction returns the cluster without the limits of the members that evict keys and have used at least the
-// given fraction of their limit.
-func (c Cluster) allowingEviction(minFill float64) Cluster {
-	usage := c.Usage()
+// allowingEviction returns the cluster without the limits of the members that evict keys.
+func (c Cluster) allowingEviction() Cluster {
 	c.Members = slices.Clone(c.Members)
 	for i := range c.Members {
-		if m := &c.Members[i]; m.Evicts && float64(usage[m.Number].Bytes()) >= minFill*float64(m.Limit) {
+		if m := &c.Members[i]; m.Evicts {
 			m.Limit = 0
 		}
 	}

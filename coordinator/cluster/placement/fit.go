@@ -21,7 +21,6 @@ func (c Cluster) CheckDrain(drained ...topology.MemberNumber) *Shortage {
 	c.Members, c.Shards = slices.Clone(c.Members), slices.Clone(c.Shards)
 	for i := range c.Members {
 		m := &c.Members[i]
-		m.Evicts = false // A drain that needs evictions does not fit.
 		if slices.Contains(drained, m.Number) {
 			m.State, m.Restarting, m.Forced = topology.Leaving, false, false
 		}
@@ -31,7 +30,8 @@ func (c Cluster) CheckDrain(drained ...topology.MemberNumber) *Shortage {
 		s.Holders, s.Source, s.Pinned = s.members(), 0, false
 	}
 	before := c.Shards
-	for steps := c.Repair(); len(steps) > 0; steps = c.Repair() { // A repair that finishes can free memory for another.
+	// A repair that finishes can free memory for another.
+	for steps, _ := c.repair(withinLimits); len(steps) > 0; steps, _ = c.repair(withinLimits) {
 		c = c.after(steps...)
 	}
 	// Whatever is left has found no room. Placing it without limits shows how much is missing.

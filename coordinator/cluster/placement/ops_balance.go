@@ -21,7 +21,7 @@ const (
 // It should be called only when Balance finds no steps. It rejects any exchange after which Balance would find some, or
 // that would justify a split, because they would otherwise undo each other's work forever.
 func (c Cluster) BalanceOps(minDiff int64) []Step {
-	p := newBalancer(c.allowingEviction(crowdedFill))
+	p := newBalancer(c)
 	movable := p.movable()
 	nodes := slices.DeleteFunc(slices.Clone(p.byPrimaryLoad), func(n *node) bool { return len(movable[n]) == 0 })
 	if len(nodes) < 2 {
@@ -36,7 +36,7 @@ func (c Cluster) BalanceOps(minDiff int64) []Step {
 		}
 		for _, changes := range p.trafficExchanges(movable[busy], movable[idle], gap, max(1, slack/2)) {
 			step := Step{changes[0].move(Busy), changes[1].move(Busy)}
-			if newBalancer(c.after(step).allowingEviction(crowdedFill)).isBalanced() {
+			if newBalancer(c.after(step)).isBalanced() {
 				return []Step{step}
 			}
 		}

@@ -137,8 +137,9 @@ type planner struct {
 	dense  bool
 	zones  int // the number of zones with a node that stays
 	// maxFill is the fraction of its limit up to which a node is given data.
-	maxFill float64
-	trials  int // how many changes have been evaluated
+	maxFill   float64
+	allowance allowance
+	trials    int // how many changes have been evaluated
 }
 
 func newPlanner(c Cluster, maxFill float64) *planner {
@@ -235,12 +236,12 @@ func sortAgain(nodes []*node, compare func(a, b *node) int) {
 
 // hasRoom reports whether n may be given shards with the given load.
 func (p *planner) hasRoom(n *node, load int64) bool {
-	return n.accepts() && (n.Limit == 0 || float64(n.reserved+load) <= p.maxFill*float64(n.Limit))
+	return n.accepts() && !n.Unmeasured && (n.Limit == 0 || float64(n.reserved+load) <= p.maxFill*float64(n.Limit))
 }
 
 // mayHold reports whether n may have a copy of s in a new layout.
 func (p *planner) mayHold(n *node, s *shard) bool {
-	return n.stays() && s.isOn(n) || p.hasRoom(n, s.load)
+	return n.stays() && s.isOn(n) || p.hasRoom(n, s.load) || p.mayOverdraw(n, s)
 }
 
 // commit makes the changes part of the plan, and returns them as a step.

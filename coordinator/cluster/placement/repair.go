@@ -5,23 +5,69 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/ledger"
 )
 
 // Repair returns the moves that cannot wait: those that give a primary to the shards of leaving and removed members,
 // and then those that replace missing, down, leaving and avoided replicas, for the shards with the fewest copies
 // first. It changes no other place, and the caller may skip any of the moves.
 //
-// If nothing fits within the limits, it returns the moves for which members must evict keys.
-func (c Cluster) Repair() []Step {
-	steps := c.repairWithinLimits()
-	if len(steps) == 0 && slices.ContainsFunc(c.Members, func(m Member) bool { return m.Evicts }) {
-		return c.allowingEviction(0).repairWithinLimits()
+// A repair that can finish may use all memory. One that cannot leaves room for writes. If nothing more fits and
+// c.MayEvict is set, Repair returns the moves for which members must evict keys.
+func (c Cluster) Repair() (steps []Step) {
+	for _, a := range [...]allowance{withinLimits, withOverdrafts, leavingRoom} {
+		var finishes bool
+		if steps, finishes = c.repair(a); finishes {
+			return steps
+		}
+	}
+	if len(steps) == 0 && c.MayEvict && slices.ContainsFunc(c.Members, func(m Member) bool { return m.Evicts }) {
+		steps, _ = c.allowingEviction().repair(leavingRoom)
 	}
 	return steps
 }
 
-func (c Cluster) repairWithinLimits() (steps []Step) {
+// allowance says how far a repair may fill the members.
+type allowance uint8
+
+const (
+	withinLimits allowance = iota
+	// withOverdrafts gives a member that returns to a full cluster its replicas back; see planner.mayOverdraw.
+	withOverdrafts
+	// leavingRoom stops at balancedFill, except where a member has a stale copy.
+	leavingRoom
+)
+
+// drainTolerance is the inverse of the fraction by which a drain may exceed a member's limit in order to finish. Writes
+// stop only once a primary is past its limit, so its replicas are slightly too large for an equal member.
+const drainTolerance = 64
+
+// mayOverdraw reports whether n may exceed its limit for a missing replica of s. A stale member has had that replica,
+// and still uses memory for it. A member that serves nothing may have restarted without its data, and has no writes to
+// refuse and no keys to evict.
+func (p *planner) mayOverdraw(n *node, s *shard) bool {
+	excess := n.reserved + s.load - n.Limit
+	switch {
+	case p.allowance == withinLimits || !n.accepts() || n.Unmeasured || excess > ledger.Overdraft(n.Limit):
+		return false
+	case s.Stale.Contains(n.Number):
+		return true
+	case p.allowance == leavingRoom:
+		return false
+	case p.runningCopies(s) < p.copies:
+		return n.served.slots == 0
+	}
+	isLeaving := func(holder topology.MemberNumber) bool { return p.node(holder).State == topology.Leaving }
+	return excess <= n.Limit/drainTolerance && slices.ContainsFunc(s.Holders.Members(), isLeaving)
+}
+
+// repair plans a repair, and reports whether it gives all copies to every shard that it could change.
+func (c Cluster) repair(a allowance) (steps []Step, finishes bool) {
 	p := newPlanner(c, 1)
+	p.allowance = a
+	if a == leavingRoom {
+		p.maxFill = balancedFill
+	}
 	shards := slices.DeleteFunc(slices.Clone(p.shards), func(s *shard) bool { return s.Pinned || s.Source != 0 })
 	slices.SortStableFunc(shards, func(a, b *shard) int { // Large shards go first, and small ones fill the gaps.
 		return cmp.Or(cmp.Compare(p.runningCopies(a), p.runningCopies(b)), cmp.Compare(b.weight, a.weight))
@@ -36,7 +82,12 @@ func (c Cluster) repairWithinLimits() (steps []Step) {
 			steps = append(steps, p.repairReplicas(s))
 		}
 	}
-	return slices.DeleteFunc(steps, func(s Step) bool { return s == nil })
+	finishes = !slices.ContainsFunc(shards, func(s *shard) bool {
+		primary := s.at.primary()
+		return primary.State != topology.Down &&
+			(len(s.at) < p.copies || !primary.stays() || slices.ContainsFunc(s.at, primary.avoids))
+	})
+	return slices.DeleteFunc(steps, func(s Step) bool { return s == nil }), finishes
 }
 
 // runningCopies counts the current copies of s on members that are not down.
@@ -58,9 +109,10 @@ func (p *planner) evacuate(s *shard) Step {
 	needsDisk := from.Persistent && p.hasOtherDisk(from)
 	for tolerated := 0; tolerated < noRoom || from.Forced && tolerated < 2*noRoom; tolerated++ {
 		eligible := func(n *node) bool {
+			fits := !n.DiskFull && (s.isOn(n) || !n.lacks(s.load))
 			return n.State == topology.Up && !n.Restarting &&
 				(n.Persistent || !needsDisk && tolerated&noDisk != 0) &&
-				(!from.avoids(n) || tolerated&unreachable != 0) && (p.mayServe(n, s) || tolerated&noRoom != 0)
+				(!from.avoids(n) || tolerated&unreachable != 0) && (fits || tolerated&noRoom != 0)
 		}
 		var best choice
 		for _, n := range p.primaryCandidates(s, eligible) {

@@ -75,7 +75,7 @@ func TestRepair(t *testing.T) {
 }
 
 func TestFewestCopiesGetTheRoom(t *testing.T) {
-	c := placed(3, limited(100, 10, 10), set(1, 2), set(1))
+	c := placed(3, limited(100, 12, 12), set(1, 2), set(1))
 	if got := describe(c.Repair()); got != "1 [1 3]" {
 		t.Errorf("got %q", got)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/ledger"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
@@ -31,6 +32,8 @@ const copyRetention = 10 * time.Second
 //
 // A copyTable is safe for concurrent use. It holds at most one copy of each shard.
 type copyTable struct {
+	ledger *ledger.Ledger
+
 	mu       sync.Mutex
 	copies   map[int]idleCopy
 	expected map[copyID]bool
@@ -47,7 +50,8 @@ type copyTable struct {
 // idleCopy is a copy in the table.
 type idleCopy struct {
 	replay.Shard
-	since time.Time
+	since   time.Time
+	account *ledger.Account
 }
 
 type copyID struct {
@@ -55,10 +59,10 @@ type copyID struct {
 	base  topology.Base
 }
 
-func newCopyTable(onFree func(shard int, base topology.Base)) *copyTable {
+func newCopyTable(l *ledger.Ledger, onFree func(shard int, base topology.Base)) *copyTable {
 	return &copyTable{
 		copies: map[int]idleCopy{}, expected: map[copyID]bool{}, changed: make(chan struct{}),
-		parked: map[topology.IncarnationID]func(){}, transfers: map[int]uint64{}, onFree: onFree,
+		parked: map[topology.IncarnationID]func(){}, transfers: map[int]uint64{}, onFree: onFree, ledger: l,
 	}
 }
 
@@ -84,7 +88,8 @@ func (t *copyTable) put(shard int, c replay.Shard) {
 		go c.KS.Close()
 	default:
 		t.free(shard)
-		t.copies[shard] = idleCopy{c, time.Now()}
+		t.copies[shard] = idleCopy{c, time.Now(), &ledger.Account{}}
+		t.copies[shard].account.Charge(t.ledger, ledger.CopyOf(c.KS, ledger.Idle))
 		t.transfers[shard]++
 	}
 	t.notify()
@@ -115,6 +120,7 @@ func (t *copyTable) discardBefore(shard int, epoch uint64) {
 func (t *copyTable) free(shard int) {
 	if c, ok := t.copies[shard]; ok {
 		delete(t.copies, shard)
+		c.account.Close()
 		t.onFree(shard, c.Base)
 		go c.KS.Close()
 	}
@@ -178,6 +184,7 @@ func (t *copyTable) take(shard int, accept func(replay.Shard) bool) replay.Shard
 		return replay.Shard{}
 	}
 	delete(t.copies, shard)
+	c.account.Close()
 	c.KS.CloseScans() // A checkpoint may be reading it.
 	t.transfers[shard]++
 	return c.Shard
@@ -273,21 +280,12 @@ func reliesOnCopy(topo *topology.Topology, a *topology.Assignment) bool {
 		a.InSync.Contains(topo.Self) && topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
 }
 
-// bytes returns the memory that the copies occupy.
-func (t *copyTable) bytes() (total int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, c := range t.copies {
-		total += c.KS.Arena.Footprint()
-	}
-	return total
-}
-
 // close frees all copies, including those that arrive later.
 func (t *copyTable) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range t.copies { // iteration order does not matter
+		c.account.Close()
 		c.KS.Close()
 	}
 	t.copies, t.closed = nil, true

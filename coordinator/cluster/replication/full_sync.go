@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -205,14 +206,20 @@ func (r *remoteReplica) send(ctx, snapshotCtx context.Context, l *replicaLink, s
 }
 
 // requestFullSync asks the replica for permission to send a shard. It returns primary.ErrFull unless the replica has
-// room for it and for an eighth more, or has held it as its primary.
+// room for it, or has held it as its primary. A sync that only balances the cluster must fit within maxmemory, and so
+// must a replica that has been dropped for its growth.
 func (r *remoteReplica) requestFullSync(ctx context.Context, l *replicaLink, s primary.Shard) error {
-	request := &troupev1.ReplicaRequest{Kind: requestFullSync, Repair: s.Repair}
-	if !s.Preferred {
-		request.Bytes = max(r.mgr.opts.Shards.Get(s.Number).UsedMemory()*9/8, 1)
+	topo := r.mgr.opts.Topology.Load()
+	first, _ := topo.Range(s.Number)
+	isDraining := slices.ContainsFunc(topo.Assignments[s.Number].InSync.Members(), func(n topology.MemberNumber) bool {
+		return topo.Member(n).State == topology.Leaving
+	})
+	request := &troupev1.ReplicaRequest{
+		Kind: requestFullSync, Repair: s.Repair, FirstSlot: uint32(first),
+		MayOverdraw: (s.Repair || isDraining) && !r.outgrown.Load(),
 	}
-	if request.Bytes > 0 && !r.mgr.opts.Memory.HasHeadroom(r.id.Member) {
-		return primary.ErrFull
+	if !s.Preferred {
+		request.Bytes = max(r.mgr.opts.Shards.Get(s.Number).UsedMemory(), 1)
 	}
 	response, err := l.call(ctx, request)
 	switch {

@@ -74,7 +74,7 @@ func (p *durablePair) restart(topo *topology.Topology, rejoined bool) *Manager {
 	mgr := New(Options{
 		Journal: journal, Topology: topology.NewStore(topo), Clock: clock.System(),
 		Network: NewTestNetwork(p.t, true), Logger: slog.New(slog.DiscardHandler), System: p.replica.opts.System,
-		Catalog: replicaCatalog{}, Log: changelog.New(),
+		Catalog: replicaCatalog{}, Log: changelog.New(), Memory: Memory{Node: &engine.Memory{}},
 	})
 	mgr.Restore(restored.Copies, topo, rejoined)
 	p.t.Cleanup(mgr.Stop)

@@ -57,7 +57,7 @@ func TestLongResponse(t *testing.T) {
 func TestReplicaSurvivesPanic(t *testing.T) {
 	var panicked atomic.Bool
 	p := newPair(t, 1, func(o *Options) {
-		o.Memory.Headroom = func() int64 {
+		o.Memory.Headroom = func(int, bool) int64 {
 			if !panicked.Swap(true) {
 				panic("injected")
 			}

@@ -80,6 +80,8 @@ type Manager struct {
 	// hadFailure is set once a local replica has become unusable, and auditing while unlistLostCopies runs.
 	hadFailure, auditing atomic.Bool
 	auditedEpoch         atomic.Uint64 // the last topology that unlistLostCopies has checked since a failure, or 0
+	// makingRoom is set while makeRoom waits for the catalog.
+	makingRoom atomic.Bool
 	// servesClients is set if the node has run commands between the last two ticks.
 	servesClients atomic.Bool
 	// incoming and outgoing limit the full syncs that the node receives and sends.
@@ -91,8 +93,6 @@ type Manager struct {
 	remote map[topology.MemberNumber]*remoteReplica // the replicas of this node
 	local  map[topology.IncarnationID]*localReplica // this node's replicas of other primaries
 	grants map[topology.IncarnationID]*grantTime    // at most topology.MaxIncarnationID entries
-	// copyBytes is the memory that updateAccounts has charged for the table of copies.
-	copyBytes int64
 	// unusable holds, for the members that have been unreachable or full, the time by Clock.Elapsed when they last
 	// were.
 	unusable map[topology.MemberNumber]time.Duration
@@ -147,7 +147,7 @@ func New(o Options) *Manager {
 	}
 	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
-	mgr.copies = newCopyTable(mgr.writeFree)
+	mgr.copies = newCopyTable(&o.Memory.Node.Ledger, mgr.writeFree)
 	mgr.retainPreviousLog()
 	o.Catalog.HandleSeals(mgr.Seal)
 	return mgr
@@ -290,6 +290,7 @@ func (mgr *Manager) Expire() {
 	defer mgr.mu.Unlock()
 	if topo := mgr.applied; topo != nil && topo.LocalMember() != nil {
 		mgr.prune(topo)
+		mgr.makeRoom(topo)
 		if mgr.hadFailure.Load() && mgr.auditedEpoch.Load() != topo.Epoch && mgr.auditing.CompareAndSwap(false, true) {
 			mgr.wg.Go(func() { mgr.unlistLostCopies(topo) })
 		}

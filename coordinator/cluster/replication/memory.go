@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -10,8 +11,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A node cannot evict keys from a replica. It therefore accepts a replica only if it fits within maxmemory, and drops a
-// replica that outgrows that limit. Otherwise the failure of one node could make the others run out of memory.
+// A node cannot evict keys from a replica. It therefore accepts a replica only if it fits within maxmemory and its
+// overdraft, and drops a replica that outgrows that limit. Otherwise the failure of one node could make the others run
+// out of memory.
 
 // minGrowthAllowance is how many bytes a replica may always grow while its node is full; see growthBaseline.exceeded.
 const minGrowthAllowance = 16 << 20
@@ -20,42 +22,60 @@ const minGrowthAllowance = 16 << 20
 type Memory struct {
 	// HasHeadroom reports whether a member can accept more data.
 	HasHeadroom func(topology.MemberNumber) bool
-	// Headroom returns how many more bytes of replica data this node can accept.
-	Headroom func() int64
-	// Node is charged with the memory of this node's replicas. It may be nil.
+	// Headroom returns the largest size in bytes that this node accepts for a replica of the shard with the given first
+	// slot. Unless mayOverdraw is set, the replica must fit within maxmemory.
+	Headroom func(firstSlot int, mayOverdraw bool) int64
+	// Node is charged with the memory of this node's replicas.
 	Node *engine.Memory
 }
 
 // accounts returns the accounts to charge for the replica's memory. The replica counts as data if the topology places
-// it on this node. Otherwise it counts as in transit, because it is kept only until its replacement is in sync or its
-// shards have been promoted. Memory in transit does not cause eviction, since keys would be lost permanently to meet a
-// temporary need.
+// it on this node. Otherwise it counts as idle, because it is kept only until its replacement is in sync or its
+// shards have been promoted.
 func (r *localReplica) accounts() replay.Accounts {
 	node, topo := r.mgr.opts.Memory.Node, r.mgr.opts.Topology.Load()
-	if node == nil {
-		return replay.Accounts{}
-	}
 	m := topo.Member(r.primary.Member)
 	if m == nil || m.IncarnationID != r.primary.IncarnationID || !topo.WantsReplicaOn(m.Number, topo.Self) ||
 		r.disconnectedAt.Load() != nil && !topo.HoldsShardOf(m.Number, topo.Self) {
-		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit, Backlogs: &node.Backlogs}
+		return replay.Accounts{Ledger: &node.Ledger, Idle: true, Backlogs: &node.Backlogs}
 	}
-	return replay.Accounts{
-		Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas, Backlogs: &node.Backlogs,
-	}
+	return replay.Accounts{Ledger: &node.Ledger, Freeing: &node.FreeingReplicas, Backlogs: &node.Backlogs}
 }
 
-// updateAccounts applies topology changes to the accounts of the local replicas, and charges the memory of the table
-// of copies. The caller must hold mgr.mu.
+// updateAccounts applies topology changes to the accounts of the local replicas. The caller must hold mgr.mu.
 func (mgr *Manager) updateAccounts() {
 	for _, replica := range mgr.local {
 		replica.mirrorRef.Load().ChargeTo(replica.accounts())
 	}
-	copyBytes := mgr.copies.bytes()
-	if node := mgr.opts.Memory.Node; node != nil {
-		node.Transit.Add(copyBytes - mgr.copyBytes)
+}
+
+// expendableCopies returns the shards of which this node may give up its stale copy to make room for another shard.
+// Their primaries must be running, because the copy could otherwise be the last one.
+func expendableCopies(topo *topology.Topology, suspected func(topology.MemberNumber) bool) (shards []int) {
+	for i := range topo.Assignments {
+		a := &topo.Assignments[i]
+		if a.Stale.Contains(topo.Self) && !a.Wanted.Contains(topo.Self) &&
+			topo.Member(a.Primary).State == topology.Up && !suspected(a.Primary) {
+			shards = append(shards, i)
+		}
 	}
-	mgr.copyBytes = copyBytes
+	return shards
+}
+
+// makeRoom gives up the expendable copies if a reservation is waiting for memory. They are freed once the catalog no
+// longer lists them. The caller must hold mgr.mu.
+func (mgr *Manager) makeRoom(topo *topology.Topology) {
+	shards := expendableCopies(topo, mgr.opts.Suspected)
+	if shards == nil || mgr.opts.Memory.Node.Waiting() == 0 || mgr.makingRoom.Load() {
+		return
+	}
+	mgr.makingRoom.Store(true)
+	mgr.wg.Go(func() {
+		defer mgr.makingRoom.Store(false)
+		if mgr.opts.Catalog.ForgetCopies(mgr.ctx, topo, shards) == nil { // Otherwise the next tick tries again.
+			mgr.opts.Logger.Info("stale copies given up to make room for other shards", "shards", len(shards))
+		}
+	})
 }
 
 // Collect starts garbage collection on each idle local replica, which frees deleted values and compacts memory. It does
@@ -100,25 +120,40 @@ func (mgr *Manager) FreeDeleted() (hasMore bool) {
 	return hasMore
 }
 
-// growthBaseline is the size in bytes that the replica's shards had when the replica's node reached maxmemory. It is 0
-// while the replica's node has headroom.
-type growthBaseline struct{ bytes int64 }
+// growthBaseline holds, by shard, the size in bytes that a replica's shards had when its node reached maxmemory, or
+// when they arrived if that was later. It is nil while the node has headroom.
+type growthBaseline map[int]int64
 
-// exceeded reports whether the replica's shards have grown by more than an eighth since the replica's node became full.
-// The replica is not dropped before then, because the cause may be that node's own keys or a lowered maxmemory.
-func (g *growthBaseline) exceeded(r *remoteReplica) bool {
+// exceeded reports whether the shards, which now have the given sizes, have grown by more than an eighth. The replica
+// is not dropped before then, because the cause may be its node's own keys or a lowered maxmemory.
+func (g *growthBaseline) exceeded(sizes map[int]int64) bool {
+	var before, now int64
+	next := growthBaseline{}
+	for n, size := range sizes { // iteration order does not matter
+		next[n] = cmp.Or((*g)[n], size)
+		before, now = before+next[n], now+size
+	}
+	*g = next
+	return now-before > max(before/8, minGrowthAllowance)
+}
+
+// checkGrowth reports whether the replica has outgrown the memory of its node. The caller must hold mgr.mu.
+func (r *remoteReplica) checkGrowth() bool {
 	if r.mgr.opts.Memory.HasHeadroom(r.id.Member) {
-		g.bytes = 0
+		r.growth = nil
 		return false
 	}
-	size, topo := int64(1), r.mgr.opts.Topology.Load()
+	sizes, topo := map[int]int64{}, r.mgr.opts.Topology.Load()
 	for i := range topo.Assignments {
 		if topo.IsLocal(i) && topo.Assignments[i].InSync.Contains(r.id.Member) {
-			size += r.mgr.opts.Shards.Get(i).Stats().Resident.Load()
+			if h := r.mgr.opts.Shards.Get(i); h.RemotePrimary() == 0 {
+				sizes[i] = h.Stats().Used.Load()
+			}
 		}
 	}
-	if g.bytes == 0 {
-		g.bytes = size
+	exceeded := r.growth.exceeded(sizes)
+	if exceeded {
+		r.outgrown.Store(true)
 	}
-	return size-g.bytes > max(g.bytes/8, minGrowthAllowance)
+	return exceeded
 }

@@ -39,6 +39,7 @@ type remoteReplica struct {
 	link         atomic.Pointer[replicaLink]  // nil from a primary.Detach until the next connection is open
 	lastPosition atomic.Uint64                // acknowledged position when the last link was detached, or 0
 	progress     atomic.Pointer[syncProgress] // nil unless a full sync is sending shards
+	outgrown     atomic.Bool                  // the replica has been dropped for its growth, and is not in sync yet
 	lacksMemory  atomic.Bool                  // see primary.Machine.LacksMemory
 	digesting    atomic.Bool                  // set while a task owns digestSlot
 	digestSlot   int
@@ -110,7 +111,7 @@ func (r *remoteReplica) tick() {
 // checkHealth checks that the replica is still responding, once per tick. The caller must hold mgr.mu.
 func (r *remoteReplica) checkHealth() primary.Health {
 	mgr, silent := r.mgr, true
-	health := primary.Health{Suspected: mgr.opts.Suspected(r.id.Member), Outgrown: r.growth.exceeded(r)}
+	health := primary.Health{Suspected: mgr.opts.Suspected(r.id.Member), Outgrown: r.checkGrowth()}
 	if l := r.link.Load(); l != nil {
 		received, outstanding := l.ackedBytes()
 		silent, r.lastAcked = outstanding && received == r.lastAcked, received
@@ -198,6 +199,7 @@ func (r *remoteReplica) handle(e event) {
 		r.mgr.opts.Logger.Info("replica is in sync", "replica", r.member.Name, "duration",
 			time.Since(r.syncBegan).Round(time.Millisecond))
 		r.syncBegan = time.Time{}
+		r.outgrown.Store(false)
 	}
 }
 

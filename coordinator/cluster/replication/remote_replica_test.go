@@ -184,9 +184,10 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		Clock: clock.System(), System: system.New(slog.New(slog.DiscardHandler)),
 		Catalog: p, Log: log, Topology: p.topo, Shards: shard.NewList(p.node.Shards...),
 		Suspected: func(topology.MemberNumber) bool { return true },
-		Memory: Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 {
-			return math.MaxInt64
-		}},
+		Memory: Memory{
+			HasHeadroom: func(topology.MemberNumber) bool { return true }, Node: &engine.Memory{},
+			Headroom: func(int, bool) int64 { return math.MaxInt64 },
+		},
 		Partitioned: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 		CommandCount: func() uint64 { return 0 },
 		EnableLog:    func(context.Context) error { return nil },
@@ -556,7 +557,7 @@ func TestFullSyncWithoutMemoryReportsNoProgress(t *testing.T) {
 	hasSentOne := func() bool { return source.Load() != nil && source.Load().counters.fullSyncs.Load() > 0 }
 	var refused atomic.Bool
 	p := newPair(t, 1, func(o *Options) {
-		o.Memory.Headroom = func() int64 {
+		o.Memory.Headroom = func(int, bool) int64 {
 			if hasSentOne() {
 				refused.Store(true)
 				return 0

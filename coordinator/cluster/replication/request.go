@@ -87,9 +87,15 @@ func (r *localReplica) serve(encoded []byte, link *inboundLink) error {
 			response.Epochs[uint32(n)] = epoch
 		}
 	case requestFullSync:
-		headroom := r.mgr.opts.Memory.Headroom()
+		if request.GetFirstSlot() >= topology.SlotCount {
+			return errFrame
+		}
+		headroom := r.mgr.opts.Memory.Headroom(int(request.GetFirstSlot()), request.GetMayOverdraw())
 		response.Full = request.GetBytes() > max(headroom, 0)
 		response.Busy = !response.Full && !r.admitFullSync(link, request, headroom)
+		if !response.Full && request.GetBytes() > 0 {
+			r.mgr.opts.Memory.Node.Reserve(int(request.GetFirstSlot()), request.GetBytes())
+		}
 	case requestAwaitTopology:
 		link.awaitedEpoch.Store(max(request.GetTopologyEpoch(), 1))
 		link.respondIfApplied(r.mgr.topologyEpoch())

@@ -90,7 +90,7 @@ func TestStaleCopyIsFreed(t *testing.T) {
 
 // TestFullNodeLeavesStaleLists verifies that a node without memory for a replica is told to give up its old copies.
 func TestFullNodeLeavesStaleLists(t *testing.T) {
-	p := newPair(t, 0, func(o *Options) { o.Memory.Headroom = func() int64 { return -1 } })
+	p := newPair(t, 0, func(o *Options) { o.Memory.Headroom = func(int, bool) int64 { return -1 } })
 	topo := *p.topo.Load()
 	topo.Assignments = slices.Clone(topo.Assignments)
 	topo.Assignments[0].Stale = topology.MemberSet{2}

@@ -128,7 +128,7 @@ func memorySection(w *infoReport) {
 		"troupe_arena_used", w.nodeStats.Used, "troupe_arena_resident", w.nodeStats.Resident, "troupe_go_heap",
 		stats.HeapBytes(),
 		"troupe_mapped", data.MappedBytes(), "troupe_replica_memory", m.replicas, "troupe_transit_used",
-		m.overhead.Transit,
+		m.overhead.Transit, "troupe_reserved_memory", w.srv.Shards.Memory.Reserved(),
 		"troupe_backup_backlog", m.overhead.Backup, "troupe_container_limit", w.node.Memory.ContainerLimit(),
 		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),
 	)

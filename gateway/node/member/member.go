@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/functions"
 	"github.com/troupedb/troupe/coordinator/cluster/migrate/mover"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	"github.com/troupedb/troupe/coordinator/cluster/recovery"
 	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -82,6 +83,13 @@ func (m *Member) Resources() catalog.Resources {
 		EvictsAllKeys: strings.HasPrefix(config.Policy.String(), "allkeys"), Vitals: m.vitals(),
 		MinReplicas: m.opts.MinReplicas(), TakesSnapshot: m.opts.TakesSnapshot(),
 	}
+}
+
+// SetBudget implements cluster.Reporter.
+func (m *Member) SetBudget(b placement.Budget) {
+	m.opts.Shards.Memory.SetReservations(b.Reservations)
+	m.opts.Shards.Memory.SetMaxServed(b.MaxServed)
+	m.opts.Shards.Memory.EvictsForRepairs.Store(b.MayEvict)
 }
 
 // Stall implements cluster.Reporter.

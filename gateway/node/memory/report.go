@@ -6,14 +6,13 @@ import (
 	"math"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/ledger"
 )
 
 // topicMemory is the peer topic on which a node reports whether it is full, meaning that it exceeds maxmemory and
@@ -51,7 +50,6 @@ type Reporter struct {
 	admission *admission.Controller
 	shards    *shardtable.Table
 	peers     *peer.Network
-	age       topologyAge
 
 	mu         sync.Mutex
 	flags      byte // flags and fullShards are the last status sent
@@ -64,10 +62,6 @@ func NewReporter(shards *shardtable.Table, peers *peer.Network, controller *admi
 	peers.Listen(topicMemory, r.handleReport)
 	return r
 }
-
-// Observe must be called on every tick of a cluster member, so that ReplicaHeadroom can tell whether the topology has
-// settled. Calls must not overlap.
-func (r *Reporter) Observe(now time.Time) { r.age.observe(r.shards.Topology.Load(), now) }
 
 // Broadcast sends the node's memory status to its peers if the status has changed. If periodic is set, it also resends
 // an unchanged status while the node or one of its shards is full.
@@ -117,51 +111,20 @@ func (r *Reporter) canEvict() bool {
 	return !r.shards.Memory.NothingToEvict() && r.shards.Config().Policy != keyspace.NoEviction
 }
 
-// ReplicaHeadroom returns how many more bytes of replica data the node accepts. A node with an eviction policy evicts
-// its own keys to make space, because a cache is always full and could otherwise never accept a new replica. It does so
-// only after the topology has settled, because until then the shortage may be temporary.
-func (r *Reporter) ReplicaHeadroom() int64 {
-	switch m := r.shards.Memory; {
-	case m.Limit() == 0:
+// ReplicaHeadroom implements replication.Memory.Headroom. The leader has planned the replica with sizes that may be out
+// of date, so this is the last check. A cache is always full, and must eventually evict keys to accept a missing
+// replica.
+func (r *Reporter) ReplicaHeadroom(firstSlot int, mayOverdraw bool) int64 {
+	m := r.shards.Memory
+	limit := min(m.Limit(), math.MaxInt64/2)
+	free := limit - m.Total() + m.Counted(firstSlot)
+	switch {
+	case limit == 0:
 		return math.MaxInt64
-	case r.canEvict() && r.age.settled.Load():
-		return m.Limit() - m.Replicas.Load()
-	default:
-		return m.Limit() - m.Used()
+	case !mayOverdraw:
+		return free
+	case m.EvictsForRepairs.Load() && r.canEvict():
+		return max(free+ledger.Overdraft(limit), limit-m.Replicas.Load())
 	}
-}
-
-const (
-	// settleTime is how long the topology must go without shard moves or node state changes to count as settled.
-	settleTime = 10 * time.Second
-	// settleTimeWithNodeDown replaces settleTime while any member is not up, because that member may return and provide
-	// its memory again.
-	settleTimeWithNodeDown = 10 * time.Minute
-)
-
-// topologyAge tracks how long the topology has been unchanged. Only settled may be used concurrently.
-type topologyAge struct {
-	layout    uint64
-	up, total int // node counts
-	changedAt time.Time
-	settled   atomic.Bool
-}
-
-// observe is called on every tick with the current topology.
-func (a *topologyAge) observe(topo *topology.Topology, now time.Time) {
-	up := 0
-	for i := range topo.Members {
-		if topo.Members[i].State == topology.Up {
-			up++
-		}
-	}
-	moving := slices.ContainsFunc(topo.Assignments, func(s topology.Assignment) bool { return s.MoveTarget != 0 })
-	if layout := topo.LayoutVersion(); moving || layout != a.layout || up != a.up || len(topo.Members) != a.total {
-		a.layout, a.up, a.total, a.changedAt = layout, up, len(topo.Members), now
-	}
-	wait := settleTime
-	if up < len(topo.Members) {
-		wait = settleTimeWithNodeDown
-	}
-	a.settled.Store(now.Sub(a.changedAt) >= wait)
+	return free + ledger.Overdraft(limit)
 }

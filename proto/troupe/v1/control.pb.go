@@ -822,8 +822,12 @@ type HeartbeatAck struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// A catalog.HeartbeatResponse.
-	Response      uint32 `protobuf:"varint,2,opt,name=response,proto3" json:"response,omitempty"`
-	Epoch         uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Response uint32 `protobuf:"varint,2,opt,name=response,proto3" json:"response,omitempty"`
+	Epoch    uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// The fields of a placement.Budget.
+	Reservations  map[uint32]int64 `protobuf:"bytes,4,rep,name=reservations,proto3" json:"reservations,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	MaxServed     int64            `protobuf:"varint,5,opt,name=max_served,json=maxServed,proto3" json:"max_served,omitempty"`
+	MayEvict      bool             `protobuf:"varint,6,opt,name=may_evict,json=mayEvict,proto3" json:"may_evict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -877,6 +881,27 @@ func (x *HeartbeatAck) GetEpoch() uint64 {
 		return x.Epoch
 	}
 	return 0
+}
+
+func (x *HeartbeatAck) GetReservations() map[uint32]int64 {
+	if x != nil {
+		return x.Reservations
+	}
+	return nil
+}
+
+func (x *HeartbeatAck) GetMaxServed() int64 {
+	if x != nil {
+		return x.MaxServed
+	}
+	return 0
+}
+
+func (x *HeartbeatAck) GetMayEvict() bool {
+	if x != nil {
+		return x.MayEvict
+	}
+	return false
 }
 
 // ProposalResult is the response to a CatalogEntry. It holds a catalog.Result, unless no_leader is set.
@@ -2221,11 +2246,18 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x03age\x18\x04 \x01(\x03R\x03age\x12\x12\n" +
 	"\x04keys\x18\x05 \x01(\x03R\x04keys\x12\x14\n" +
 	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\x12\x1b\n" +
-	"\tkeys_left\x18\a \x01(\x03R\bkeysLeft\"\\\n" +
+	"\tkeys_left\x18\a \x01(\x03R\bkeysLeft\"\xa8\x02\n" +
 	"\fHeartbeatAck\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1a\n" +
 	"\bresponse\x18\x02 \x01(\rR\bresponse\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\x97\x02\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12M\n" +
+	"\freservations\x18\x04 \x03(\v2).troupe.v1.HeartbeatAck.ReservationsEntryR\freservations\x12\x1d\n" +
+	"\n" +
+	"max_served\x18\x05 \x01(\x03R\tmaxServed\x12\x1b\n" +
+	"\tmay_evict\x18\x06 \x01(\bR\bmayEvict\x1a?\n" +
+	"\x11ReservationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x97\x02\n" +
 	"\x0eProposalResult\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\rR\arefusal\x12\x16\n" +
@@ -2341,7 +2373,7 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_troupe_v1_control_proto_goTypes = []any{
 	(*Envelope)(nil),              // 0: troupe.v1.Envelope
 	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
@@ -2370,9 +2402,10 @@ var file_troupe_v1_control_proto_goTypes = []any{
 	(*RecoveryPointRequest)(nil),  // 24: troupe.v1.RecoveryPointRequest
 	(*RecoveryPointResponse)(nil), // 25: troupe.v1.RecoveryPointResponse
 	(*KeyCounts)(nil),             // 26: troupe.v1.KeyCounts
-	(*CatalogPosition)(nil),       // 27: troupe.v1.CatalogPosition
-	(*CatalogRecoveryPoint)(nil),  // 28: troupe.v1.CatalogRecoveryPoint
-	(*CatalogKeys)(nil),           // 29: troupe.v1.CatalogKeys
+	nil,                           // 27: troupe.v1.HeartbeatAck.ReservationsEntry
+	(*CatalogPosition)(nil),       // 28: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 29: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 30: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
 	6,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
@@ -2380,24 +2413,25 @@ var file_troupe_v1_control_proto_depIdxs = []int32{
 	5,  // 2: troupe.v1.Heartbeat.traffic:type_name -> troupe.v1.Traffic
 	3,  // 3: troupe.v1.Heartbeat.vitals:type_name -> troupe.v1.Vitals
 	4,  // 4: troupe.v1.Heartbeat.observations:type_name -> troupe.v1.Observation
-	27, // 5: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
-	11, // 6: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
-	10, // 7: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
-	12, // 8: troupe.v1.JoinWait.loaded:type_name -> troupe.v1.LoadProgress
-	17, // 9: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
-	7,  // 10: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
-	18, // 11: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
-	11, // 12: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
-	16, // 13: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
-	15, // 14: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
-	14, // 15: troupe.v1.LeaderReport.slow:type_name -> troupe.v1.SlowMember
-	28, // 16: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
-	29, // 17: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	27, // 5: troupe.v1.HeartbeatAck.reservations:type_name -> troupe.v1.HeartbeatAck.ReservationsEntry
+	28, // 6: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	11, // 7: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
+	10, // 8: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
+	12, // 9: troupe.v1.JoinWait.loaded:type_name -> troupe.v1.LoadProgress
+	17, // 10: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
+	7,  // 11: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
+	18, // 12: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
+	11, // 13: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
+	16, // 14: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
+	15, // 15: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
+	14, // 16: troupe.v1.LeaderReport.slow:type_name -> troupe.v1.SlowMember
+	29, // 17: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	30, // 18: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_control_proto_init() }
@@ -2412,7 +2446,7 @@ func file_troupe_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

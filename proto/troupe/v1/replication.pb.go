@@ -112,7 +112,10 @@ type ReplicaRequest struct {
 	Repair bool  `protobuf:"varint,3,opt,name=repair,proto3" json:"repair,omitempty"`
 	Bytes  int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// For KIND_COPIES, the ID of that log.
-	Log           uint32 `protobuf:"varint,7,opt,name=log,proto3" json:"log,omitempty"`
+	Log uint32 `protobuf:"varint,7,opt,name=log,proto3" json:"log,omitempty"`
+	// For KIND_FULL_SYNC, the first slot of the shard, and whether it may take the replica's node over maxmemory.
+	FirstSlot     uint32 `protobuf:"varint,5,opt,name=first_slot,json=firstSlot,proto3" json:"first_slot,omitempty"`
+	MayOverdraw   bool   `protobuf:"varint,6,opt,name=may_overdraw,json=mayOverdraw,proto3" json:"may_overdraw,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -180,6 +183,20 @@ func (x *ReplicaRequest) GetLog() uint32 {
 		return x.Log
 	}
 	return 0
+}
+
+func (x *ReplicaRequest) GetFirstSlot() uint32 {
+	if x != nil {
+		return x.FirstSlot
+	}
+	return 0
+}
+
+func (x *ReplicaRequest) GetMayOverdraw() bool {
+	if x != nil {
+		return x.MayOverdraw
+	}
+	return false
 }
 
 // ReplicaResponse responds to a ReplicaRequest. Only the fields that the request asks for are set.
@@ -277,13 +294,16 @@ var File_troupe_v1_replication_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_replication_proto_rawDesc = "" +
 	"\n" +
-	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\x85\x03\n" +
+	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\xc7\x03\n" +
 	"\x0eReplicaRequest\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.troupe.v1.ReplicaRequest.KindR\x04kind\x12%\n" +
 	"\x0etopology_epoch\x18\x02 \x01(\x04R\rtopologyEpoch\x12\x16\n" +
 	"\x06repair\x18\x03 \x01(\bR\x06repair\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x10\n" +
-	"\x03log\x18\a \x01(\rR\x03log\"\xd7\x01\n" +
+	"\x03log\x18\a \x01(\rR\x03log\x12\x1d\n" +
+	"\n" +
+	"first_slot\x18\x05 \x01(\rR\tfirstSlot\x12!\n" +
+	"\fmay_overdraw\x18\x06 \x01(\bR\vmayOverdraw\"\xd7\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_POSITION\x10\x01\x12\x12\n" +

@@ -5,87 +5,109 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/backlog"
+	"github.com/troupedb/troupe/shard/ledger"
 )
 
-// Accounts holds the node-wide counters to which a Replay charges its memory; see engine.Memory. Any of them may be
-// nil.
+// Accounts says where a Replay charges its memory. Any of the pointers may be nil.
 type Accounts struct {
-	// Data is charged with the size of the shards that the primary serves. The primary is the node whose log is
-	// replayed.
-	Data *atomic.Int64
-	// Transit is charged with the size of the shards that are moving to the primary or have already left it. It is
-	// also charged with the parent of a split until the child's keys are freed, so that they cause no eviction.
-	Transit *atomic.Int64
-	// Freeing counts the shards charged to Data that are still freeing deleted values.
+	// Ledger is charged with the shards. Those that the primary serves count as replicas, and those that are moving to
+	// it or have left it count as idle. The primary is the node whose log is replayed.
+	Ledger *ledger.Ledger
+	// Idle makes all shards count as idle.
+	Idle bool
+	// Freeing counts the replicas that are still freeing deleted values.
 	Freeing *atomic.Int64
 	// Backlogs is charged with the shards' backlogs, each until its keyspace is closed.
 	Backlogs *backlog.Pool
 }
 
-// usage is an amount for each of the Accounts.
-type usage struct{ data, transit, freeing int64 }
-
-func (u usage) minus(v usage) usage {
-	return usage{u.data - v.data, u.transit - v.transit, u.freeing - v.freeing}
+// usage is what one Data is charged with.
+type usage struct {
+	ledger.Copy
+	freeing bool
 }
 
-func (a Accounts) add(u usage) {
-	add := func(counter *atomic.Int64, n int64) {
-		if counter != nil && n != 0 {
-			counter.Add(n)
-		}
+// charges tracks what a Replay has charged to its Accounts. All of it is withdrawn when the Replay ends, so that no
+// error path can leak bytes in the node's accounting. It is safe for concurrent use.
+type charges struct {
+	mu             sync.Mutex
+	data           map[*Data]bool
+	bytes, freeing int64 // sums over data
+	accounts       Accounts
+	closed         bool
+}
+
+// set replaces the charge for d. The zero usage withdraws it.
+func (c *charges) set(d *Data, u usage) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := d.charged
+	c.bytes, d.charged = c.bytes+u.Bytes-before.Bytes, u
+	if u.freeing && !before.freeing {
+		c.addFreeing(1)
+	} else if before.freeing && !u.freeing {
+		c.addFreeing(-1)
 	}
-	add(a.Data, u.data)
-	add(a.Transit, u.transit)
-	add(a.Freeing, u.freeing)
-}
-
-// ledger is the total that a Replay has charged to its Accounts. The whole total is subtracted when the Replay ends, so
-// that no error path can leak bytes in the node's accounting. A ledger is safe for concurrent use.
-type ledger struct {
-	mu       sync.Mutex
-	total    usage
-	accounts Accounts
-	closed   bool
-}
-
-func (l *ledger) add(u usage) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.total = l.total.minus(usage{}.minus(u))
-	l.accounts.add(u)
-}
-
-func (l *ledger) backlogs() *backlog.Pool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.accounts.Backlogs
-}
-
-// moveTo moves the total to other accounts. After a call with final set, further calls have no effect.
-func (l *ledger) moveTo(accounts Accounts, final bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
+	if u == (usage{}) {
+		delete(c.data, d)
+		d.account.Close()
 		return
 	}
-	if accounts != l.accounts {
-		l.accounts.add(usage{}.minus(l.total))
-		accounts.add(l.total)
+	if c.data == nil {
+		c.data = map[*Data]bool{}
 	}
-	l.accounts, l.closed = accounts, final
+	c.data[d] = true
+	c.post(d)
+}
+
+func (c *charges) addFreeing(n int64) {
+	c.freeing += n
+	if c.accounts.Freeing != nil {
+		c.accounts.Freeing.Add(n)
+	}
+}
+
+// post passes the charge for d on to the ledger.
+func (c *charges) post(d *Data) {
+	charged := d.charged.Copy
+	if c.accounts.Idle && charged.Kind == ledger.Replica {
+		charged.Kind = ledger.Idle
+	}
+	d.account.Charge(c.accounts.Ledger, charged)
+}
+
+func (c *charges) backlogs() *backlog.Pool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.accounts.Backlogs
+}
+
+// moveTo moves the charges to other accounts. After a call with final set, further calls have no effect.
+func (c *charges) moveTo(accounts Accounts, final bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || accounts == c.accounts && !final {
+		return
+	}
+	freeing := c.freeing
+	c.addFreeing(-freeing)
+	c.accounts, c.closed = accounts, final
+	c.addFreeing(freeing)
+	for d := range c.data { // iteration order does not matter
+		c.post(d)
+	}
 }
 
 // ChargeTo transfers the shards' memory charges to the given accounts, and keeps those accounts up to date until Close
 // or Finish. It may be called from any goroutine.
-func (r *Replay) ChargeTo(accounts Accounts) { r.workers.ledger.moveTo(accounts, false) }
+func (r *Replay) ChargeTo(accounts Accounts) { r.workers.charges.moveTo(accounts, false) }
 
 // Used returns the total size of the shards in bytes. It may be called from any goroutine.
 func (r *Replay) Used() int64 {
-	l := &r.workers.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.total.data + l.total.transit
+	c := &r.workers.charges
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bytes
 }
 
 // chargeGranularity is the number of bytes by which a shard must change before the accounts are updated, so that an
@@ -93,41 +115,36 @@ func (r *Replay) Used() int64 {
 const chargeGranularity = 16 << 10
 
 // charge updates the ledger if the size of the data has changed by at least granularity bytes.
-func (d *Data) charge(l *ledger, granularity int64) {
+func (d *Data) charge(c *charges, granularity int64) {
 	if !d.pooled && d.KS.Backlog.On() {
-		if pool := l.backlogs(); pool != nil {
+		if pool := c.backlogs(); pool != nil {
 			d.KS.Backlog.ChargeTo(pool)
 			d.pooled = true
 		}
 	}
-	current := usage{data: d.KS.Arena.Footprint()}
-	if d.inTransit || d.KS.HasDropped() {
-		current = usage{transit: current.data}
-	} else if d.KS.HasGarbage() {
-		current.freeing = 1
+	kind := ledger.Replica
+	if d.inTransit {
+		kind = ledger.Idle
 	}
-	change := current.minus(d.charged)
-	if change.freeing != 0 || max(change.data, -change.data, change.transit, -change.transit) >= granularity {
-		l.add(change)
-		d.charged = current
+	current := usage{Copy: ledger.CopyOf(d.KS, kind)}
+	current.freeing = current.Kind == ledger.Replica && d.KS.HasGarbage()
+	if current.freeing != d.charged.freeing || current.Differs(d.charged.Copy, granularity) {
+		c.set(d, current)
 	}
 }
 
 // uncharge subtracts d's charges from the ledger. It is called when the Replay gives up d.
-func (d *Data) uncharge(l *ledger) {
-	l.add(usage{}.minus(d.charged))
-	d.charged = usage{}
-}
+func (d *Data) uncharge(c *charges) { c.set(d, usage{}) }
 
-// MarkServedElsewhere charges each shard to Accounts.Transit if elsewhere reports that another node now serves it, and
-// to Accounts.Data otherwise. The log may never say that a shard has left, because the replica may be disconnected.
+// MarkServedElsewhere charges each shard as idle if elsewhere reports that another node now serves it, and as a replica
+// otherwise. The log may never say that a shard has left, because the replica may be disconnected.
 func (r *Replay) MarkServedElsewhere(elsewhere func(n int) bool) {
 	for n, s := range r.shards { // iteration order does not matter
 		r.setInTransit(n, s.data, elsewhere(n))
 	}
 }
 
-// setInTransit moves the charges for shard n's data between Accounts.Data and Accounts.Transit. The move takes effect
+// setInTransit chooses whether shard n's data is charged as idle or as a replica. The change takes effect
 // after all operations queued so far have been applied.
 func (r *Replay) setInTransit(n int, d *Data, inTransit bool) {
 	if d == nil {
@@ -135,6 +152,6 @@ func (r *Replay) setInTransit(n int, d *Data, inTransit bool) {
 	}
 	r.workers.send(n, change{fn: func() {
 		d.inTransit = inTransit
-		d.charge(&r.workers.ledger, 1)
+		d.charge(&r.workers.charges, 1)
 	}})
 }

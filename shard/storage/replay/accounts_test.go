@@ -1,20 +1,20 @@
 package replay
 
 import (
-	"sync/atomic"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/ledger"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // A replica that is disconnected does not see its primary hand a shard off. The shard must still stop counting as data,
 // because its keys are counted again on the new primary and that primary's replicas.
 func TestShardServedElsewhereIsInTransit(t *testing.T) {
-	var data, transit atomic.Int64
+	var node ledger.Ledger
 	r, log := New(nil, true), changelog.New()
 	defer r.Close()
-	r.ChargeTo(Accounts{Data: &data, Transit: &transit})
+	r.ChargeTo(Accounts{Ledger: &node})
 	log.AddReader(func(_ *changelog.Reader, records []byte, end uint64) {
 		if err := r.Apply(records, end); err != nil {
 			t.Error(err)
@@ -31,8 +31,9 @@ func TestShardServedElsewhereIsInTransit(t *testing.T) {
 		applied := make(chan struct{})
 		r.Do(3, func() { close(applied) })
 		<-applied
-		if (transit.Load() > 0) != elsewhere || (data.Load() > 0) == elsewhere {
-			t.Errorf("served elsewhere = %v: %d bytes of data, %d in transit", elsewhere, data.Load(), transit.Load())
+		if (node.Transit.Load() > 0) != elsewhere || (node.Used() > 0) == elsewhere {
+			t.Errorf("served elsewhere = %v: %d bytes of data, %d in transit",
+				elsewhere, node.Used(), node.Transit.Load())
 		}
 	}
 }

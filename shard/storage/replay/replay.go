@@ -122,7 +122,7 @@ func (r *Replay) Detach(n int, epoch uint64) (Shard, error) {
 	err := r.DoAndWait(n, func() {
 		data.Finish()
 		data.KS.CloseScans()
-		data.uncharge(&r.workers.ledger)
+		data.uncharge(&r.workers.charges)
 	})
 	if err != nil {
 		return Shard{}, err
@@ -175,7 +175,7 @@ func (r *Replay) Close() {
 		return
 	}
 	r.closed = true
-	r.workers.ledger.moveTo(Accounts{}, true)
+	r.workers.charges.moveTo(Accounts{}, true)
 	r.workers.close()
 	for _, s := range r.shards { // iteration order does not matter
 		for _, d := range []*Data{s.data, s.arriving} {
@@ -189,7 +189,7 @@ func (r *Replay) Close() {
 // Finish waits until everything has been applied and returns the resulting state. The Replay must not be used
 // afterwards.
 func (r *Replay) Finish() (*State, error) {
-	r.workers.ledger.moveTo(Accounts{}, true)
+	r.workers.charges.moveTo(Accounts{}, true)
 	r.workers.close()
 	if err := cmp.Or(r.workers.err(), r.checkComplete()); err != nil {
 		// The workers have exited, and Close must not close their channels again.
@@ -291,7 +291,7 @@ func (r *Replay) Collect() (hasMore bool) {
 		if d := s.data; d != nil {
 			d.KS.Collect(collectBatch)
 			d.KS.Trim()
-			d.charge(&r.workers.ledger, 1) // also covers data from PromotedData that has not changed since
+			d.charge(&r.workers.charges, 1) // also covers data from PromotedData that has not changed since
 			hasMore = hasMore || d.KS.HasGarbage()
 		}
 	}
@@ -412,7 +412,7 @@ func (r *Replay) drop(n int, d **Data) {
 	if *d != nil {
 		dropped := *d
 		r.workers.send(n, change{fn: func() {
-			dropped.uncharge(&r.workers.ledger)
+			dropped.uncharge(&r.workers.charges)
 			dropped.KS.Close()
 		}})
 		*d = nil
@@ -481,6 +481,6 @@ func (r *Replay) narrow(n int, d *Data, slots int) {
 	r.workers.send(n, change{fn: func() {
 		d.Finish()
 		d.KS.Narrow(slots)
-		d.charge(&r.workers.ledger, 1)
+		d.charge(&r.workers.charges, 1)
 	}})
 }

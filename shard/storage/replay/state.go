@@ -3,6 +3,7 @@ package replay
 import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/ledger"
 )
 
 // Shard is the replayed data of one shard.
@@ -39,8 +40,9 @@ type Data struct {
 	importer *keyspace.Import
 	// The remaining fields belong to the worker that applies the shard's operations. See charge.
 	inTransit bool
-	charged   usage
-	pooled    bool // The backlog is charged to Accounts.Backlogs.
+	charged   usage          // written under charges.mu
+	account   ledger.Account // guarded by charges.mu
+	pooled    bool           // The backlog is charged to Accounts.Backlogs.
 }
 
 // NewData returns a Data with an empty keyspace. first, slots and seed are as in keyspace.New.

@@ -20,12 +20,12 @@ type workers struct {
 	// idle.
 	inline      bool
 	inlineBatch []change
-	ledger      ledger
+	charges     charges
 }
 
 // worker applies the operations of its shards in order.
 type worker struct {
-	ledger     *ledger
+	charges    *charges
 	work       chan []change
 	next       []change // the batch that will be sent next
 	size       int
@@ -55,7 +55,7 @@ const (
 
 func (p *workers) start() {
 	for range runtime.GOMAXPROCS(0) {
-		w := &worker{ledger: &p.ledger, work: make(chan []change, workQueue)}
+		w := &worker{charges: &p.charges, work: make(chan []change, workQueue)}
 		p.list = append(p.list, w)
 		p.done.Go(w.run)
 	}
@@ -122,7 +122,7 @@ func (w *worker) apply(c *change) {
 		if err := c.target.Apply(c.ops); err != nil {
 			w.err.Store(new(err))
 		}
-		c.target.charge(w.ledger, chargeGranularity)
+		c.target.charge(w.charges, chargeGranularity)
 	}
 }
 

@@ -1,0 +1,81 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/ledger"
+)
+
+// DrainMargin is the inverse of the margin that data needs on the members that receive it in a drain, because it keeps
+// growing until it has moved.
+const DrainMargin = 8
+
+// Budget tells a member what the rest of the cluster means for its memory. Sizes are in bytes.
+type Budget struct {
+	// Reservations holds the sizes of the shards that the member is going to receive, by first slot.
+	Reservations map[int]int64
+	// MaxServed is the size to which the member's shards can grow before one of their replicas runs out of memory, or 0
+	// if that is unknown.
+	MaxServed int64
+	// MayEvict is Cluster.MayEvict.
+	MayEvict bool
+}
+
+// Reserve adds a reservation.
+func (b *Budget) Reserve(firstSlot int, bytes int64) {
+	if b.Reservations == nil {
+		b.Reservations = map[int]int64{}
+	}
+	b.Reservations[firstSlot] = bytes
+}
+
+// Budgets returns the budget of every member. The reservations cover the changes in progress, and the evacuations in
+// plan, so that writes cannot take the room of a drain whose moves wait for their turn.
+func (c Cluster) Budgets(plan []Step) map[topology.MemberNumber]*Budget {
+	budgets, members := map[topology.MemberNumber]*Budget{}, map[topology.MemberNumber]Member{}
+	for _, m := range c.Members {
+		budgets[m.Number], members[m.Number] = &Budget{MayEvict: c.MayEvict}, m
+	}
+	isDraining := func(n topology.MemberNumber) bool {
+		return members[n].State == topology.Leaving && !members[n].Restarting
+	}
+	reserve := func(s *Shard, targets topology.MemberSet) {
+		bytes := min(s.Load, maxLoad)
+		if slices.ContainsFunc(s.Holders.Members(), isDraining) {
+			bytes += bytes / DrainMargin
+		}
+		for _, n := range targets.Members() {
+			if members[n].Limit > 0 && !s.Holders.Contains(n) && !slices.Contains(members[s.Primary].Avoid, n) {
+				budgets[n].Reserve(s.FirstSlot, bytes)
+			}
+		}
+	}
+	for _, m := range slices.Concat(plan...) {
+		if s := &c.Shards[m.Shard]; m.Reason == Evacuate && s.Primary == m.From {
+			reserve(s, m.Replicas.With(m.To))
+		}
+	}
+	usage := c.Usage()
+	for i := range c.Shards {
+		s := &c.Shards[i]
+		reserve(s, s.members())
+		for _, n := range s.Replicas.Filter(s.Holders.Contains).Members() {
+			if b := budgets[s.Primary]; b != nil && members[n].Capacity > 0 {
+				most := max(1, usage[s.Primary].PrimaryBytes+members[n].roomForReplicas(usage[n]))
+				b.MaxServed = min(cmp.Or(b.MaxServed, most), most)
+			}
+		}
+	}
+	return budgets
+}
+
+// roomForReplicas returns by how much the replicas on a member with usage u can grow.
+func (m Member) roomForReplicas(u Usage) int64 {
+	room := min(m.Capacity, maxLoad) + ledger.Overdraft(m.Limit) - u.ReplicaBytes
+	if m.Evicts && m.Limit > 0 {
+		return room
+	}
+	return room - u.PrimaryBytes
+}
