@@ -367,7 +367,8 @@ func (r *Report) encode() []byte {
 		m.Waits = append(m.Waits, encodeJoinWait(&r.Waits[i]))
 	}
 	for _, u := range r.Usage.Members {
-		m.Usage = append(m.Usage, &troupev1.MemberUsage{Member: uint32(u.Member), Bytes: u.Bytes, Capacity: u.Capacity})
+		m.Usage = append(m.Usage,
+			&troupev1.MemberUsage{Member: uint32(u.Member), Bytes: u.Bytes, Incoming: u.Incoming, Capacity: u.Capacity})
 	}
 	m.Headroom, m.FirstFull = r.Usage.Headroom, uint32(r.Usage.FirstFull)
 	d := &r.Density
@@ -417,9 +418,9 @@ func parseReport(b []byte) (Report, error) {
 	}
 	v.require(len(m.Usage) <= topology.MaxMembers && m.Headroom >= 0)
 	for _, u := range m.Usage {
-		v.require(u.Bytes >= 0 && u.Capacity >= 0)
+		v.require(u.Bytes >= 0 && u.Incoming >= 0 && u.Capacity >= 0)
 		r.Usage.Members = append(r.Usage.Members,
-			catalog.MemberUsage{Member: v.member(u.Member), Bytes: u.Bytes, Capacity: u.Capacity})
+			catalog.MemberUsage{Member: v.member(u.Member), Bytes: u.Bytes, Incoming: u.Incoming, Capacity: u.Capacity})
 	}
 	if m.FirstFull != 0 {
 		r.Usage.Headroom, r.Usage.FirstFull = m.Headroom, v.member(m.FirstFull)

@@ -128,3 +128,12 @@ func TestStepsWaitForLimitOfStartingMember(t *testing.T) {
 		t.Errorf("the member with an unknown limit gets %v", steps)
 	}
 }
+
+func TestUsageListsMissingReplicasSeparately(t *testing.T) {
+	s, _, loads := newRoomTest(t, 100, 60, 100)
+	s.shards[0].forget(2)
+	s.shards[0].Wanted = topology.NewMemberSet(2)
+	if got, want := s.PlanInput(loads).Usage().Members[1], (MemberUsage{2, 50 << 20, 40 << 20, 60 << 20}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -2,7 +2,7 @@ package catalog
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Usage says how full the members are, once the changes in progress have finished. Sizes are in bytes.
+// Usage says how full the members are. Sizes are in bytes.
 type Usage struct {
 	Members []MemberUsage // without the witnesses
 	// Headroom and FirstFull are the results of placement.Cluster.Headroom. FirstFull is 0 if they are unknown.
@@ -10,17 +10,18 @@ type Usage struct {
 	FirstFull topology.MemberNumber
 }
 
-// MemberUsage is the data of a member's shards and replicas, and its capacity, which is 0 if it is unknown.
+// MemberUsage is the data of a member's shards and in-sync replicas, the data that it has yet to receive, and its
+// capacity, which is 0 if it is unknown.
 type MemberUsage struct {
-	Member          topology.MemberNumber
-	Bytes, Capacity int64
+	Member                    topology.MemberNumber
+	Bytes, Incoming, Capacity int64
 }
 
 // Usage returns the usage that a plan would be based on.
 func (in *PlanInput) Usage() (u Usage) {
-	usage := in.cluster.Usage()
+	held, incoming := in.cluster.Held()
 	for _, m := range in.cluster.Members {
-		u.Members = append(u.Members, MemberUsage{m.Number, usage[m.Number].Bytes(), m.Capacity})
+		u.Members = append(u.Members, MemberUsage{m.Number, held[m.Number], incoming[m.Number], m.Capacity})
 	}
 	u.Headroom, u.FirstFull = in.cluster.Headroom()
 	return u

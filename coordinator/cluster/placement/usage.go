@@ -43,6 +43,22 @@ func (c Cluster) Usage() map[topology.MemberNumber]Usage {
 	return usage
 }
 
+// Held returns the size of the current copies on each member, and of the copies that each has yet to receive.
+func (c Cluster) Held() (held, incoming map[topology.MemberNumber]int64) {
+	held, incoming = map[topology.MemberNumber]int64{}, map[topology.MemberNumber]int64{}
+	for _, s := range c.Shards {
+		for _, n := range s.Holders.Members() {
+			held[n] += s.Load
+		}
+		for _, n := range s.members().Members() {
+			if !s.Holders.Contains(n) {
+				incoming[n] += s.Load
+			}
+		}
+	}
+	return held, incoming
+}
+
 // Headroom returns how much more data the cluster can store before a member reaches its capacity, and which member
 // that is. It counts each key once, however many copies it has, and assumes that new keys spread evenly over the slots
 // and that no shard moves. The member is 0 if the capacity of a member that holds a shard is unknown.

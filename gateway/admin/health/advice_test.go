@@ -39,7 +39,7 @@ func addWitnesses(st *control.ClusterStatus, zones ...string) {
 
 // oversizedReplica chooses the third node as a replica of the first, whose shards do not fit there.
 func oversizedReplica(c *Cluster) {
-	c.Status.Shards[0].Syncing, c.Nodes[0].Shards[0].Bytes = []topology.MemberNumber{3}, 56
+	c.Status.Shards[0].Syncing, c.Nodes[0].Shards[0].Bytes = []topology.MemberNumber{3}, 66
 	c.Nodes[2].Vitals.Memory.MaxMemory = 100
 	c.Nodes[2].History = stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 40}}}}
 }

@@ -146,7 +146,7 @@ var checks = []func(*Cluster) *Finding{
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	checkSlowNodes, perNode(checkAdministrator), perNode(checkConfiguredUsers),
 	checkUnderReplicated, checkNodeCount, checkEphemeralNodes, perNode(checkLastSave),
-	checkBackup, checkUnloadedSnapshots, checkHubMemory, checkMemoryPressure,
+	checkBackup, checkUnloadedSnapshots, checkHubMemory, checkMemoryPressure, checkSpareMemory,
 	checkHubLoad, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,

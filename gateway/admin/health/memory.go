@@ -26,8 +26,8 @@ func checkOutOfMemory(c *Cluster) *Finding {
 }
 
 // ReplicaMayNotFit reports whether a replica that lacks shards of the primary appears to be waiting for memory. Nodes
-// do not report that directly, so this is an estimate: the primary is not running a full sync, and the missing shards,
-// with a margin of an eighth, would take the replica's node over maxmemory.
+// do not report that directly, so this is an estimate: the primary is not running a full sync, and the missing shards
+// would take the replica's node over maxmemory.
 func (c *Cluster) ReplicaMayNotFit(primary, replica topology.MemberNumber) bool {
 	source, target := c.report(primary), c.report(replica)
 	if source == nil || target == nil || target.Vitals.Memory.MaxMemory == 0 ||
@@ -42,7 +42,7 @@ func (c *Cluster) ReplicaMayNotFit(primary, replica topology.MemberNumber) bool 
 	}
 	last := target.History.Last()
 	return missing > 0 && last != nil &&
-		int64(last.Values[stats.Memory])+missing+missing/8 > target.Vitals.Memory.MaxMemory
+		int64(last.Values[stats.Memory])+missing > target.Vitals.Memory.MaxMemory
 }
 
 // crowdedReplicas returns the nodes that should receive any of the given shards, but appear to be waiting for memory.

@@ -46,3 +46,28 @@ func TestHeadroomNamesEveryFullNode(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestDataMustFitWithoutLargestNode(t *testing.T) {
+	for _, tc := range []struct {
+		factor     int
+		policy     string
+		data       int64
+		capacities [3]int64
+		warns      bool
+	}{
+		{2, "noeviction", 90, [3]int64{100, 100, 100}, false},
+		{2, "noeviction", 95, [3]int64{100, 100, 100}, true},
+		{2, "noeviction", 50, [3]int64{40, 500, 500}, true},
+		{2, "allkeys-lru", 150, [3]int64{100, 100, 100}, false},
+		{3, "noeviction", 90, [3]int64{100, 100, 100}, false},
+	} {
+		c := &Cluster{Status: threeNodeStatus(tc.factor), Nodes: []stats.NodeReport{{Number: 1}}}
+		c.Nodes[0].Vitals.Memory.Policy, c.Status.Placement.Bytes = tc.policy, tc.data
+		for i, capacity := range tc.capacities {
+			c.Status.Nodes[i].Capacity = capacity
+		}
+		if f := checkSpareMemory(c); (f != nil) != tc.warns {
+			t.Errorf("%+v: got %+v", tc, f)
+		}
+	}
+}

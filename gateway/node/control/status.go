@@ -195,9 +195,10 @@ type NodeData struct {
 	Shards int   `json:"shards"`
 	Keys   int64 `json:"keys"`    // may be Unknown
 	OnDisk bool  `json:"on_disk"` // the data is persisted and survives a restart
-	// Bytes is the size of its shards and replicas, including those that are arriving. Capacity is its maxmemory, or
-	// else the memory of its container or machine. Both are 0 if they are unknown.
+	// Bytes is the size of its shards and in-sync replicas, and Incoming that of those that it has yet to receive.
+	// Capacity is its maxmemory, or else the memory of its container or machine. All are 0 if they are unknown.
 	Bytes    int64 `json:"bytes"`
+	Incoming int64 `json:"incoming,omitempty"`
 	Capacity int64 `json:"capacity"`
 	// Witness is true if the member only votes and never holds data.
 	Witness bool `json:"witness"`

@@ -86,7 +86,7 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for _, u := range r.Usage.Members {
 		if n := st.Node(u.Member); n != nil {
-			n.Bytes, n.Capacity = u.Bytes, u.Capacity
+			n.Bytes, n.Incoming, n.Capacity = u.Bytes, u.Incoming, u.Capacity
 		}
 	}
 	for _, m := range r.Slow {

@@ -1515,6 +1515,7 @@ type MemberUsage struct {
 	Member        uint32                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
 	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Capacity      int64                  `protobuf:"varint,3,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	Incoming      int64                  `protobuf:"varint,4,opt,name=incoming,proto3" json:"incoming,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1566,6 +1567,13 @@ func (x *MemberUsage) GetBytes() int64 {
 func (x *MemberUsage) GetCapacity() int64 {
 	if x != nil {
 		return x.Capacity
+	}
+	return 0
+}
+
+func (x *MemberUsage) GetIncoming() int64 {
+	if x != nil {
+		return x.Incoming
 	}
 	return 0
 }
@@ -2313,11 +2321,12 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"can_spread\x18\x04 \x01(\bR\tcanSpread\x12!\n" +
 	"\fbusy_percent\x18\x05 \x01(\x03R\vbusyPercent\x12$\n" +
 	"\x0elinked_per_sec\x18\x06 \x01(\x03R\flinkedPerSec\x12'\n" +
-	"\x0fwaiting_percent\x18\a \x01(\x03R\x0ewaitingPercent\"W\n" +
+	"\x0fwaiting_percent\x18\a \x01(\x03R\x0ewaitingPercent\"s\n" +
 	"\vMemberUsage\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x1a\n" +
-	"\bcapacity\x18\x03 \x01(\x03R\bcapacity\"N\n" +
+	"\bcapacity\x18\x03 \x01(\x03R\bcapacity\x12\x1a\n" +
+	"\bincoming\x18\x04 \x01(\x03R\bincoming\"N\n" +
 	"\fHeartbeatAge\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x10\n" +
 	"\x03age\x18\x02 \x01(\x03R\x03age\x12\x14\n" +

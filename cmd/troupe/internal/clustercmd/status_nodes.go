@@ -40,7 +40,11 @@ func formatUsage(n *control.NodeStatus) string {
 	if n.Capacity == 0 || n.State == topology.Down.String() {
 		return "-"
 	}
-	return fmt.Sprintf("%d%% of %s", percentFull(n), cli.FormatBytes(float64(n.Capacity)))
+	text := fmt.Sprintf("%d%% of %s", percentFull(n), cli.FormatBytes(float64(n.Capacity)))
+	if percent := 100 * n.Incoming / n.Capacity; percent > 0 {
+		text += fmt.Sprintf(" (+%d%% planned)", percent)
+	}
+	return text
 }
 
 // percentFull returns how much of its capacity a node uses, or control.Unknown.
