@@ -30,7 +30,7 @@ const (
 )
 
 func (s *Store) backup() Backup {
-	limit := cmp.Or(s.number("backup-backlog-size"), s.number("maxmemory")/backlogShare, defaultBacklogBytes)
+	limit := cmp.Or(s.number("backup-backlog-size"), s.maxMemory()/backlogShare, defaultBacklogBytes)
 	return Backup{
 		URL: s.text(BackupURL), BacklogBytes: max(limit, minBacklogBytes),
 		Interval: time.Duration(s.number("backup-interval")), Retention: time.Duration(s.number("backup-retention")),

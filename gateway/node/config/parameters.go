@@ -275,6 +275,8 @@ var parameters = slices.Concat([]parameter{
 	// Memory.
 	{name: "maxmemory", kind: anyBytes, defaultValue: "0",
 		doc: "The limit in bytes on each node's data, including its replicas; 0 means no limit."},
+	{name: "node-maxmemory", kind: anyBytes, defaultValue: "0", scope: scopeNode,
+		doc: "A limit in bytes that replaces maxmemory on this node alone; 0 means that maxmemory applies."},
 	{name: "maxmemory-policy", kind: enum{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
 		"volatile-lrm", "allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "noeviction"},
 		defaultValue: "noeviction",

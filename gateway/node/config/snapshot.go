@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"log/slog"
 
 	"github.com/troupedb/troupe/actors/certs"
@@ -44,7 +45,7 @@ func (s *Store) limits() *admission.Limits {
 		MaxClients:    int(s.clientCapacity(s.number("maxclients"))),
 		MaxBulk:       s.number("proto-max-bulk-len"),
 		MaxQuery:      s.number("client-query-buffer-limit"),
-		MaxMemory:     s.number("maxmemory"),
+		MaxMemory:     s.maxMemory(),
 		IdleSeconds:   int(s.number("timeout")),
 		AuthSeconds:   int(s.number("auth-timeout")),
 		KeepAlive:     int(s.number("tcp-keepalive")),
@@ -92,9 +93,9 @@ func (s *Store) clientMemoryLimit() int64 {
 	const minBytes = 128 << 10 // as in Redis; a lower limit would make the node unusable
 	n := s.number("maxmemory-clients")
 	if n < 0 {
-		n = int64(float64(s.number("maxmemory")) * float64(-n) / 100)
+		n = int64(float64(s.maxMemory()) * float64(-n) / 100)
 	}
-	switch maxMemory := s.number("maxmemory"); {
+	switch maxMemory := s.maxMemory(); {
 	case n > 0:
 		return max(n, minBytes)
 	case maxMemory > 0:
@@ -110,7 +111,7 @@ func (s *Store) maxReply() int {
 	if n := s.number("proto-max-reply-len"); n > 0 {
 		return int(min(max(n, minBytes), maxBytes))
 	}
-	if memory := s.number("maxmemory"); memory > 0 {
+	if memory := s.maxMemory(); memory > 0 {
 		return int(min(max(memory/8, engine.MinAutoMaxReply), engine.DefaultMaxReply))
 	}
 	return engine.DefaultMaxReply
@@ -155,9 +156,12 @@ func (s *Store) engine() *engine.Config {
 			LogFactor: int(s.number("lfu-log-factor")), DecayMinutes: int(s.number("lfu-decay-time")),
 		},
 		Eviction: engine.Eviction{
-			MaxMemory: s.number("maxmemory"), Policy: policy,
+			MaxMemory: s.maxMemory(), Policy: policy,
 			Samples: int(s.number("maxmemory-samples")), Tenacity: int(s.number("maxmemory-eviction-tenacity")),
 			MaxClientBytes: s.clientMemoryLimit(),
 		},
 	}
 }
+
+// maxMemory returns the limit on this node's data in bytes, or 0 if there is none.
+func (s *Store) maxMemory() int64 { return cmp.Or(s.number("node-maxmemory"), s.number("maxmemory")) }
