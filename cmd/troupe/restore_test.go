@@ -214,5 +214,12 @@ func TestRestoreIntoFullCluster(t *testing.T) {
 	node.restore("Raise maxmemory", file, "--overwrite", "--yes")
 	node.expect("1", "DEL", "7")
 	node.restore(`"7": the cluster has reached maxmemory`, file, "--merge")
-	newTestNode(t, 2, map[string]string{"maxmemory": "1mb"}).restore("Raise the limit with CONFIG SET", file)
+	newTestNode(t, 2, map[string]string{"maxmemory": "1mb"}).restore("would need 19.1 MiB", file)
+}
+
+func TestFullNodeRestoresItsOwnBackup(t *testing.T) {
+	node, file := newTestNode(t, 2, map[string]string{"maxmemory": "9mb"}), filepath.Join(t.TempDir(), "dump.rdb")
+	node.expect("", "EVAL", "for i = 1, 100 do redis.call('SET', i, string.rep('x', 100000)) end", "0")
+	expectText(t, "Saved 100 keys", "backup", file, "--port", node.port)
+	node.restore("Restored 100 keys", file, "--replace", "--yes")
 }

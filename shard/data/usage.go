@@ -47,3 +47,16 @@ func (a *Arena) Full() bool { return len(a.pages) >= a.maxPages/2 && a.Utilizati
 // Exhausted reports whether the arena is about to run out of pages. Replication and shard moves must accept whatever
 // the primary has accepted, so they ignore Full and fail only when Exhausted is true.
 func (a *Arena) Exhausted() bool { return a.heldPages() >= a.maxPages-a.maxPages/64 }
+
+// EstimateKey returns about how much a key adds to a footprint, if its name and its value have n bytes together.
+func EstimateKey(n int64, expires bool) int64 {
+	const tableEntry = 7
+	tables := int64(tableEntry)
+	if expires {
+		n, tables = n+expiryBytes, 2*tableEntry
+	}
+	if smallHeader+n > maxBlock {
+		return tables + n + int64(unsafe.Sizeof(largeRecord{}))
+	}
+	return tables + int64(classUnits[classOf[(smallHeader+n+unit-1)/unit]])*unit
+}

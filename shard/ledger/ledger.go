@@ -67,6 +67,12 @@ func (l *Ledger) OverLimit() bool {
 // node is usually above its limit, because its replicas grow until their own primaries are full.
 func Overdraft(limit int64) int64 { return max(limit/8, min(limit/4, 16<<20)) }
 
+// Overdrawn reports whether the node's data exceeds maxmemory by more than its overdraft.
+func (l *Ledger) Overdrawn() bool {
+	limit := l.limit.Load()
+	return limit > 0 && l.Used()-limit > Overdraft(limit)
+}
+
 // Place tells the ledger which slots each shard has, and which shards belong on the node. It must be called before the
 // node's shards apply topo.
 func (l *Ledger) Place(topo *topology.Topology) {

@@ -192,3 +192,6 @@ func (fixedTopology) Send(context.Context, *topology.Member, []byte) ([]byte, er
 
 // CatalogOf returns the Catalog that was installed in a node.
 func CatalogOf(node *server.Node) *Catalog { return node.Server.Membership.Cluster().(*member).Catalog }
+
+func (fixedTopology) CheckRestore(context.Context, *catalog.SlotSizes) error    { return nil }
+func (fixedTopology) PlaceForRestore(context.Context, *catalog.SlotSizes) error { return nil }

@@ -233,7 +233,7 @@ func (c *Controller) observe(s *State, v View) {
 	for i := range s.members {
 		m := &s.members[i]
 		members[i] = memberState{m.Number, m.Incarnation, m.State, m.Zone}
-		capacities[i] = v.Loads.resourcesOf(m.Number).capacity()
+		capacities[i] = v.Loads.resourcesOf(m.Number).Capacity()
 		down[m.RaftID], up[m.Incarnation] = m.State == topology.Down, m.State != topology.Down
 	}
 	if !slices.Equal(members, c.members) {

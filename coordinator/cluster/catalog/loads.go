@@ -42,8 +42,8 @@ type Resources struct {
 	TakesSnapshot bool
 }
 
-// capacity returns the memory that the member has for data, or 0 if that is unknown.
-func (r Resources) capacity() int64 { return cmp.Or(r.MaxMemory, r.Memory) }
+// Capacity returns the memory that the member has for data, or 0 if that is unknown.
+func (r Resources) Capacity() int64 { return cmp.Or(r.MaxMemory, r.Memory) }
 
 // Loads holds the latest load reports for all shards, on the leader. The zero value is empty. Loads are not part of the
 // replicated state, because they go out of date quickly.

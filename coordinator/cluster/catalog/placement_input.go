@@ -21,7 +21,7 @@ func (s *State) placementCluster(loads *Loads) placement.Cluster {
 		member := placement.Member{
 			Number: m.Number, Zone: m.Zone, State: m.State, Restarting: m.Restarting, Persistent: m.DiskID != 0,
 			Forced:   m.forced || m.DiskID == 0, // A member with a disk can keep a shard even if it shuts down.
-			Capacity: r.capacity(), Limit: r.MaxMemory, Evicts: r.Evicts, DiskFull: r.DiskFull,
+			Capacity: r.Capacity(), Limit: r.MaxMemory, Evicts: r.Evicts, DiskFull: r.DiskFull,
 			Avoid: loads.unusableBy(m.Number),
 		}
 		// The repair after a failover does not wait for the failed member, whose copies are out of date.
@@ -72,6 +72,7 @@ func (s *State) planInput(loads *Loads, proposed []proposedMove, history *moveHi
 		cluster: s.placementCluster(loads), autoSplit: autoSplit != "no", reported: true,
 		minOps: s.intSetting("rebalance-min-ops", topology.DefaultRebalanceOps),
 	}
+	in.restoring = s.isRestoring() && hasLimits(in.cluster)
 	for i := range in.cluster.Members {
 		m := &in.cluster.Members[i]
 		if m.State == topology.Leaving && !m.Restarting {

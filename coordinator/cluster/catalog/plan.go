@@ -28,6 +28,9 @@ type PlanInput struct {
 	// reported is set if every shard has been reported since it last changed. It is part of the layout so that no split
 	// is based on earlier reports.
 	reported bool
+	// restoring is set while a restore loads shards that it has placed by their final sizes. Balancing them by their
+	// current sizes would undo that.
+	restoring bool
 	// slow is the member, if any, that would be quarantined if the others had room for its data.
 	slow topology.MemberNumber
 }
@@ -46,6 +49,12 @@ func ComputePlan(in *PlanInput) *Plan {
 	p := &Plan{input: in, steps: c.Repair()}
 	p.lacksRoom = in.slow != 0 && (isCrowded(c) || checkDrain(c, in.slow) != nil)
 	if len(p.steps) > 0 {
+		return p
+	}
+	if in.restoring {
+		p.splits = slices.DeleteFunc(c.Splits(false), func(m placement.Move) bool {
+			return m.Reason != placement.Oversized
+		})
 		return p
 	}
 	if c.Dense {

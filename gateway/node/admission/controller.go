@@ -19,6 +19,7 @@ type Controller struct {
 	minInSync  atomic.Int32 // fewest in-sync replicas of any shard, from the topology
 	shardDown  atomic.Bool  // the primary of some shard is marked down
 	full       fullNodes
+	overdrawn  fullNodes
 	fullShards fullShards
 }
 

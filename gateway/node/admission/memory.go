@@ -26,14 +26,29 @@ type fullNodes struct {
 // fullReportTTLMillis is how long a report of a full node or shard remains valid.
 const fullReportTTLMillis = 5000
 
-// ReportFull records whether a peer has reported that it is out of memory.
-func (c *Controller) ReportFull(node topology.MemberNumber, full bool) {
-	f, until := &c.full, int64(0)
+// ReportFull records whether a peer has reported that it is out of memory, and that it has used up its overdraft.
+func (c *Controller) ReportFull(node topology.MemberNumber, full, overdrawn bool) {
+	now := c.clock.UnixMilli()
+	c.full.report(node, full, now)
+	c.overdrawn.report(node, overdrawn, now)
+}
+
+func (f *fullNodes) report(node topology.MemberNumber, full bool, now int64) {
+	var until int64
 	if full {
-		until = c.clock.UnixMilli() + fullReportTTLMillis
+		until = now + fullReportTTLMillis
 		f.latestExpiry.Store(until)
 	}
 	f.expiries[node].Store(until)
+}
+
+// AnyOverdrawn reports whether this node or a peer has used up its overdraft; see ledger.Overdraft.
+func (c *Controller) AnyOverdrawn() bool {
+	now := c.clock.UnixMilli()
+	return c.shards.Memory.Overdrawn() && !c.shards.Memory.Freeing() ||
+		slices.ContainsFunc(c.shards.Topology.Load().Members, func(m topology.Member) bool {
+			return c.overdrawn.expiries[m.Number].Load() >= now
+		})
 }
 
 // PeerFull reports whether a peer has recently run out of memory, according to its own reports.

@@ -30,6 +30,10 @@ type Cluster interface {
 	// Split starts moving the upper half of a shard's slots to a new shard on the given node, which may be the shard's
 	// primary. If to is 0, the cluster chooses the node.
 	Split(ctx context.Context, shard int, to topology.MemberNumber) error
+	// CheckRestore returns a *catalog.Shortage if data of the given sizes cannot fit in place of the cluster's own.
+	CheckRestore(ctx context.Context, sizes *catalog.SlotSizes) error
+	// PlaceForRestore moves the shards, which must be empty, to where data of the given sizes fits.
+	PlaceForRestore(ctx context.Context, sizes *catalog.SlotSizes) error
 	// StopCluster makes all nodes stop without handoffs. It returns once the other nodes have confirmed that.
 	StopCluster(ctx context.Context) error
 	// AcknowledgeLoss acknowledges all losses up to and including the given ID, so that they are no longer reported.

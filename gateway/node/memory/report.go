@@ -27,16 +27,17 @@ const topicMemory peer.Topic = 'R'
 const (
 	memoryFull = 1 << iota
 	diskFull
+	overdrawn // see ledger.Ledger.Overdrawn
 )
 
 var errMemoryMessage = errors.New("malformed memory status message")
 
 // handleReport handles a topicMemory message from another node.
 func (r *Reporter) handleReport(from topology.MemberNumber, content []byte, _ func([]byte)) error {
-	if len(content)%2 != 1 || content[0] > memoryFull|diskFull {
+	if len(content)%2 != 1 || content[0] > memoryFull|diskFull|overdrawn {
 		return errMemoryMessage
 	}
-	r.admission.ReportFull(from, content[0]&memoryFull != 0)
+	r.admission.ReportFull(from, content[0]&memoryFull != 0, content[0]&overdrawn != 0)
 	var shards []int
 	for b := range slices.Chunk(content[1:], 2) {
 		shards = append(shards, int(binary.LittleEndian.Uint16(b)))
@@ -72,6 +73,9 @@ func (r *Reporter) Broadcast(periodic bool) {
 	flags, shards := byte(0), r.findFullShards()
 	if m.OverLimit() && !m.Freeing() && !r.canEvict() {
 		flags |= memoryFull
+		if m.Overdrawn() {
+			flags |= overdrawn
+		}
 	}
 	if r.admission.Limits().DiskFull {
 		flags |= diskFull

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/shard/slot"
@@ -65,7 +66,8 @@ func (u *uploadSource) load() error {
 		overlap.server++
 		return loadKeys(j.ctx, j, in, overlap.add, true)
 	})
-	j.updateStatus(func(s *Status) { s.Warning = overlap.warning })
+	warning := strings.TrimSpace(overlap.warning + " " + fullWarning(j.Server))
+	j.updateStatus(func(s *Status) { s.Warning = warning })
 	return err
 }
 

@@ -3,7 +3,6 @@ package upstream
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"strconv"
 	"sync"
@@ -130,10 +129,6 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, skip skipFunc, fromSour
 	return sum, cmp.Or(context.Cause(ctx), err)
 }
 
-var errOutOfMemory = fatalError{
-	errors.New("the data does not fit within maxmemory; raise it or add nodes, and import again"),
-}
-
 // rangeHasHeadroom reports whether all shards that now have the slots [first, first+count) are below maxmemory.
 func rangeHasHeadroom(srv *session.Server, first, count int) bool {
 	topo := srv.Topology.Load()
@@ -149,14 +144,14 @@ func rangeHasHeadroom(srv *session.Server, first, count int) bool {
 }
 
 // sendOps applies operations to one of the shards in slots, or to its parts if it has been split since. If mustFit is
-// set, it fails if one of their primaries has reached maxmemory.
+// set, it fails if there is no room for them.
 func sendOps(ctx context.Context, j *job, slots *topology.Slots, index int, ops []byte, mustFit bool) error {
 	if err := j.awaitActive(ctx); err != nil {
 		return err
 	}
 	srv := j.Server
 	first, count := slots.Range(index)
-	if mustFit && !rangeHasHeadroom(srv, first, count) {
+	if mustFit && !j.hasRoom(first, count) {
 		return errOutOfMemory
 	}
 	if errReply := srv.Admission.CheckImported(command.Write); errReply != "" {

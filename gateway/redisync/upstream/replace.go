@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/backup/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/node/admission"
@@ -38,6 +39,7 @@ type replacement struct {
 	ctx      context.Context // cancelled when the attempt ends
 	cancel   context.CancelCauseFunc
 	source   dataSource
+	sizes    catalog.SlotSizes  // of the received data
 	previous *snapshot.Snapshot // the existing data, for as long as a rollback may need it
 }
 
@@ -57,7 +59,11 @@ func (r *replacement) receive() error {
 	if err != nil {
 		return err
 	}
-	return r.job.checkStaged(parts)
+	if err := r.checkRoom(parts); err != nil {
+		return err
+	}
+	r.job.reportStaged(parts)
+	return nil
 }
 
 func (r *replacement) preserve() (err error) {
@@ -84,6 +90,9 @@ func (r *replacement) load() error {
 	losses := lossMarker(j.Server)
 	if err := j.flushAll(nil); err != nil {
 		return err
+	}
+	if j.upload != nil {
+		r.place()
 	}
 	if err := r.source.load(); err != nil {
 		return err
@@ -126,7 +135,7 @@ type stagedData struct {
 	job       *job
 	file      vfs.Handle
 	keys      int
-	memory    int64             // a low estimate of the bytes that this node's shards will need
+	sizes     catalog.SlotSizes // a low estimate
 	modules   []string          // Redis modules whose auxiliary (non-key) data is skipped
 	libraries []sourceLibraries // of each snapshot
 }
@@ -171,24 +180,16 @@ func (s *stagedData) verify(origin string, in io.Reader, skip skipFunc) (*rdb.Su
 		return nil, err
 	}
 	s.libraries = append(s.libraries, sourceLibraries{origin, set})
-	for i, bytes := range sum.Memory {
-		if srv.Shards.Get(i).RemotePrimary() == 0 {
-			s.memory += bytes
-		}
-	}
+	addSizes(&s.sizes, slots, sum.Memory)
 	return sum, nil
 }
 
-// checkStaged rejects data that cannot fit on this node, and reports what will be skipped.
-func (j *job) checkStaged(parts []*stagedData) error {
+// reportStaged reports what has been verified, and what will be skipped.
+func (j *job) reportStaged(parts []*stagedData) {
 	var keys int
-	var memory int64
 	var modules []string
 	for _, p := range parts {
-		keys, memory, modules = keys+p.keys, memory+p.memory, append(modules, p.modules...)
-	}
-	if limit := j.Server.Shards.Config().MaxMemory; limit > 0 && memory > limit {
-		return errOutOfMemory
+		keys, modules = keys+p.keys, append(modules, p.modules...)
 	}
 	slices.Sort(modules)
 	if len(modules) > 0 {
@@ -200,7 +201,6 @@ func (j *job) checkStaged(parts []*stagedData) error {
 		})
 	}
 	j.Log.Info("import data verified", "source", j.record.Address(), "keys", keys)
-	return nil
 }
 
 // confirmKeyCount fails unless the cluster holds as many keys as were loaded. The cluster holds fewer if the source

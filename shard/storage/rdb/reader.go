@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
@@ -262,7 +263,7 @@ func (r *reader) entry(rdbType byte) {
 		r.Expired++
 	default:
 		r.Keys++
-		r.Memory[r.shard] += int64(len(r.key)) + codec.TableOverhead + r.Stored()
+		r.Memory[r.shard] += data.EstimateKey(int64(len(r.key))+r.Stored(), r.Expiry != 0)
 		r.visit(rdbType, valueOffset)
 	}
 	r.batches[r.shard] = r.Ops

@@ -299,9 +299,8 @@ func (r *restoreRun) load(path string) error {
 	}
 	st, err := r.loadFiles([]string{path}, confirmed, check)
 	if err != nil && strings.Contains(err.Error(), "does not fit within maxmemory") { // It arrives as text.
-		return fmt.Errorf("%w\nA restore needs free memory on every node, so even the backup of a full cluster may "+
-			"not fit that cluster. Raise the limit with CONFIG SET maxmemory until the restore has finished, or pass "+
-			"--merge instead to add as many missing keys as fit", err)
+		return fmt.Errorf("%w\nAdd nodes, or raise the limit with CONFIG SET maxmemory, or with CONFIG SET "+
+			"node-maxmemory for one node. Alternatively, pass --merge to add as many missing keys as fit", err)
 	}
 	if err == nil {
 		r.printf("Restored %s in %s.", cli.FormatKeys(st.Keys), cli.FormatDuration(time.Since(began)))
