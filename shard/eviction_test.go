@@ -188,3 +188,15 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 		}
 	})
 }
+
+func TestPaddingOnAllShardsFitsMachine(t *testing.T) {
+	var memory engine.Memory
+	memory.SetMachineMemory(3 << 20)
+	for _, want := range []bool{true, false} {
+		h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Memory = &memory })
+		if got := h.Do("SETRANGE k 2000000 x"); strings.Contains(got, "OOM") == want {
+			t.Errorf("with %d bytes in use, got %s", memory.Used(), got)
+		}
+		h.Engine.FlushEffects()
+	}
+}

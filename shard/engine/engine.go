@@ -473,7 +473,7 @@ func (e *Engine) FlushEffects() {
 	}
 	e.dormant = false
 	e.outbox.appendLog()
-	if e.memory.limited {
+	if e.memory.limited || e.memory.padded {
 		e.reportMemory(e.memory.node.granularity.Load())
 	}
 	if len(e.tracking.pending) > 0 {

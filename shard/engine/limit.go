@@ -159,16 +159,21 @@ func (c *Ctx) Undoable(change func() bool) {
 // uncheckedPadding is the number of zero bytes that a command may add to a string without checking for room.
 const uncheckedPadding = 4 << 10
 
+// maxUnaccountedPadding replaces uncheckedPadding in an engine that has neither maxmemory nor a node's ledger.
+const maxUnaccountedPadding = 512 << 20
+
 // MayPad reports whether there is enough memory to extend a string by n zero bytes, and replies with an error if there
 // is not. The usual maxmemory check before each command is not sufficient, because a 30-byte request can allocate 512
 // MB. If maxmemory is set and the engine does not know the node's memory use, as in a script's workspace, all large
 // padding is refused. Writes from an upstream server are never refused.
 func (c *Ctx) MayPad(n int) bool {
 	e := c.engine
-	if n <= uncheckedPadding || c.Cfg.MaxMemory == 0 && e.memory.node == nil || c.Cfg.HasUpstream() {
+	unaccounted := c.Cfg.MaxMemory == 0 && e.memory.node == nil
+	if n <= uncheckedPadding || unaccounted && n <= maxUnaccountedPadding || c.Cfg.HasUpstream() {
 		return true
 	}
 	if e.memory.node != nil {
+		e.memory.padded = true
 		e.reportMemory(1) // earlier commands of the same transaction have not been counted yet
 		if e.memory.node.Fits(int64(n + c.KS.JournaledBytes())) {
 			return true

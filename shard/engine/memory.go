@@ -90,6 +90,8 @@ func (m *Memory) SetEvictable() { m.nothingToEvict.Store(false) }
 type memoryAccount struct {
 	node    *Memory // nil if the shard's memory is not accounted for
 	limited bool    // maxmemory is set
+	// padded is set from a call of MayPad until the next tick. The shard then reports as if maxmemory were set.
+	padded bool
 	// current is charged with the shard's keyspace, and arriving with that of an import.
 	current, arriving ledger.Account
 	retired           int64 // the size of the keyspaces that wait to be freed, which is a part of Memory.Transit

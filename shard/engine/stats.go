@@ -40,6 +40,7 @@ func (e *Engine) publishStats() {
 		e.Stats.Evictable.Store(int64(e.KS.Evictable(e.cfg.Policy)))
 	}
 	if e.memory.node != nil {
+		e.memory.padded = false
 		e.reportMemory(1)
 		e.memory.reportTransfers(&e.transfers)
 	}
