@@ -123,10 +123,8 @@ func (e *entry) update(change func()) {
 	change()
 	l, before, after := e.ledger, e.counted, e.count()
 	e.counted = after
-	// A decrease comes first, so that the node is not over its limit in between.
-	add(&l.reserved, min(0, after.reserved-before.reserved))
-	add(&l.used, after.used-before.used)
-	add(&l.reserved, max(0, after.reserved-before.reserved))
+	add(&l.total, after.total()-before.total())
+	add(&l.reserved, after.reserved-before.reserved)
 	add(&l.Replicas, after.replicas-before.replicas)
 	add(&l.Transit, after.transit-before.transit)
 }

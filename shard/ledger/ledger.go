@@ -12,7 +12,7 @@ type Ledger struct {
 	limit atomic.Int64
 	_     [64]byte
 
-	used, reserved atomic.Int64
+	total, reserved atomic.Int64
 	// Replicas is the part of Used that belongs to the shards of other nodes. Only the Ledger changes it.
 	Replicas atomic.Int64
 	_        [64]byte
@@ -35,6 +35,7 @@ func (l *Ledger) SetLimit(limit int64) {
 	defer l.mu.Unlock()
 	for _, e := range l.entries { // The grant is renewed as far as it fits within the new limit.
 		e.update(func() {
+			l.total.Add(-e.counted.reserved)
 			l.reserved.Add(-e.counted.reserved)
 			e.counted.reserved = 0
 		})
@@ -48,14 +49,14 @@ func (l *Ledger) Limit() int64 { return l.limit.Load() }
 func (l *Ledger) Limited() bool { return l.limit.Load() > 0 }
 
 // Used returns the size of the node's data, which is the shards that it serves or replicates.
-func (l *Ledger) Used() int64 { return l.used.Load() }
+func (l *Ledger) Used() int64 { return l.total.Load() - l.reserved.Load() }
 
 // Reserved returns the memory that has been granted to reservations and idle copies.
 func (l *Ledger) Reserved() int64 { return l.reserved.Load() }
 
-// Total returns all that counts toward maxmemory. It reads Used first, so that it cannot see bytes that are being
-// converted twice.
-func (l *Ledger) Total() int64 { return l.used.Load() + l.reserved.Load() }
+// Total returns all that counts toward maxmemory. It is one counter, so that nobody sees bytes twice while they are
+// being converted.
+func (l *Ledger) Total() int64 { return l.total.Load() }
 
 // OverLimit reports whether Total exceeds maxmemory.
 func (l *Ledger) OverLimit() bool {
