@@ -148,8 +148,10 @@ func (e *entry) count() (t totals) {
 	if e.role != unlisted {
 		wanted = max(wanted, largest[Idle])
 	}
-	if limit := e.ledger.Limit(); limit > 0 {
-		wanted = min(wanted, e.counted.total()+max(0, limit-e.ledger.Total()))
+	// An increase that does not fit waits. Granting a part would make a cache evict keys for a shard that may never
+	// come.
+	if limit := e.ledger.Limit(); limit > 0 && wanted-e.counted.total() > max(0, limit-e.ledger.Total()) {
+		wanted = e.counted.total()
 	}
 	t.reserved = max(0, wanted-t.used)
 	return t

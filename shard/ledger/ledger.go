@@ -33,7 +33,7 @@ func (l *Ledger) SetLimit(limit int64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, e := range l.entries { // The grant is renewed as far as it fits within the new limit.
+	for _, e := range l.entries { // The grant is renewed if it fits within the new limit.
 		e.update(func() {
 			l.total.Add(-e.counted.reserved)
 			l.reserved.Add(-e.counted.reserved)

@@ -73,14 +73,15 @@ func TestReservationTakesOnlyFreeMemory(t *testing.T) {
 	l := newLedger(inSync, listed)
 	own := charge(l, Copy{Primary, 0, 10, 70})
 	l.Reserve(10, 50)
-	if l.OverLimit() || l.Waiting() != 20 {
+	if l.Total() != 70 || l.Waiting() != 50 {
 		t.Errorf("the total is %d, and %d bytes are waiting", l.Total(), l.Waiting())
 	}
+	l.Reserve(10, 30)
 	own.Charge(l, Copy{Primary, 0, 10, 71})
 	l.Reserve(10, 50)
 	expect(t, l, 71, 30) // A write does not take back what has been granted.
 	l.SetLimit(80)
-	expect(t, l, 71, 9)
+	expect(t, l, 71, 0)
 	own.Close()
 	l.Reserve(10, 50)
 	expect(t, l, 0, 50)
