@@ -120,6 +120,9 @@ func nodeObstacle(c *Cluster) string {
 		return "A handshake from " + DisplayName(rejected[0]) + " fails, so a node that restarts may be unable to " +
 			"rejoin. Give every node the current certificates and cluster secret"
 	}
+	if names := c.namesReporting(func(v *stats.Vitals) bool { return len(v.Problems) > 0 }); names != "" {
+		return "The credentials of " + names + " may not work after a restart. Resolve the credentials alert first"
+	}
 	if cutOff := c.nodesReporting(func(v *stats.Vitals) bool { return len(v.Unreachable) > 0 }); len(cutOff) > 0 {
 		return DisplayName(cutOff[0]) + " cannot reach all other nodes"
 	}

@@ -36,6 +36,9 @@ func TestCheckStop(t *testing.T) {
 		{"A handshake from a fails", NotYetSafe, func(c *Cluster) {
 			c.Nodes[0].Vitals.Rejections = map[int]string{2: "unknown certificate authority"}
 		}},
+		{"The credentials of b", NotYetSafe, func(c *Cluster) {
+			c.Nodes[1].Vitals.Problems = []string{"the cluster secret on disk differs from the one in use"}
+		}},
 		{"has just changed", NotYetSafe, func(c *Cluster) { c.Nodes[2].Epoch++ }},
 		{"Losing a would lose quorum", NotYetSafe, func(c *Cluster) { c.Status.Voters = []topology.MemberNumber{1} }},
 		{"4 shards of c", NotYetSafe, func(c *Cluster) { setReplicas(c.Status, 3, replicas{}) }},
