@@ -6,17 +6,22 @@ import (
 )
 
 // hasClientState reports whether shards need to know which client sent the call. See engine.Client.
-func (c *Call) hasClientState() bool { return c.Client.Tracks || c.Client.NoLoop || c.Client.NoTouch }
+func (c *Call) hasClientState() bool {
+	return c.Client.Tracks || c.Client.NoLoop || c.Client.NoTouch || c.Client.HidesExpired
+}
 
 // clientOf returns the client state to send with a step. Reads made on behalf of a write command are not tracked,
 // because the client caches nothing from them. The reads of a script are tracked by separate steps (see trackRead).
 func (t *Tx) clientOf(s *Step) engine.Client {
-	if t.Call == nil || !t.Call.hasClientState() || s.Cmd == nil || s.Key == 0 {
+	if t.Call == nil || !t.Call.hasClientState() || s.Cmd == nil {
 		return engine.Client{}
 	}
 	client := t.Call.Client
-	if s.Each != nil {
-		return engine.Client{NoTouch: client.NoTouch}
+	switch {
+	case s.Key == 0:
+		return engine.Client{HidesExpired: client.HidesExpired}
+	case s.Each != nil:
+		return engine.Client{NoTouch: client.NoTouch, HidesExpired: client.HidesExpired}
 	}
 	// direct means that the step is itself a command that the client queued in a transaction.
 	direct := t.Cmd.Flags&command.Internal != 0 && s.Cmd.Flags&command.Internal == 0

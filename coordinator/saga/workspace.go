@@ -160,6 +160,7 @@ func (ws *workspace) step(t *Tx, s *Step, w *reply.Writer) {
 	ws.executing = true
 	ws.request = engine.Request{
 		Cmd: s.Cmd, DB: t.DB, Slot: slot.Of(s.Args[s.Key]), Key: s.Key, Args: s.Args, Out: w, Now: t.Call.Now,
+		Client: engine.Client{HidesExpired: t.Call.Client.HidesExpired},
 	}
 	if t.exec.mustNotBlock() {
 		ws.request.MaxElements = engine.InlineElements

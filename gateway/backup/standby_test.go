@@ -107,7 +107,7 @@ func TestClientsOfStandby(t *testing.T) {
 	f.standby.Expect("CONFIG SET replica-read-only no", "+OK")
 	f.start()
 	f.standby.Expect("FCALL f 0", ":1")
-	f.standby.Expect("GET expired", `"v"`)
+	f.standby.Expect("GET expired", "nil")
 	f.standby.Expect("PFCOUNT sketch", ":3")
 	f.standby.Expect("PFCOUNT copied", ":3")
 	for _, write := range []string{"SET k v", "FLUSHALL", "FUNCTION FLUSH", "EVAL redis.call('SET','k',1) 0"} {

@@ -49,7 +49,7 @@ func (s *Session) dispatch(info *command.Info, args [][]byte) {
 			return
 		}
 		var client engine.Client
-		if s.Tracking != nil || s.NoTouch {
+		if s.Tracking != nil || s.NoTouch || s.input.settings.Upstream != nil {
 			client = s.engineClient()
 		}
 		if !s.router.RunSingle(info, args, s.DB, client) {

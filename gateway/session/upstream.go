@@ -34,6 +34,13 @@ func (s *Session) writesForbidden() bool {
 	return l.Upstream != nil && l.ReadOnly && !s.Link.Is(RoleUpstream)
 }
 
+// hidesExpired returns engine.Client.HidesExpired for the running command. A command that may write sees expired keys,
+// because its reads and writes would otherwise disagree about which keys exist.
+func (s *Session) hidesExpired() bool {
+	l := s.input.settings
+	return l.Upstream != nil && !s.Link.Is(RoleUpstream) && (l.ReadOnly || s.last != nil && s.last.CannotWrite())
+}
+
 // upstreamDown reports whether the session must not read because the upstream link is down and the data may be stale.
 func (s *Session) upstreamDown() bool {
 	l := s.input.settings

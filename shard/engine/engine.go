@@ -288,11 +288,14 @@ func (e *Engine) run(r *Request) {
 		e.tracking.writer = writer
 	}
 	e.KS.OnNewOrMiss, e.KS.HideExpired = e.lookupNotifier, e.KS.Paused && reads
+	if e.KS.HideKept = r.Client.HidesExpired && reads; e.KS.HideKept {
+		e.KS.HideExpired = true
+	}
 	if e.cfg.Notify&notifyReplaced != 0 && !reads && r.Key > 0 {
 		c.NotePriorValue(&c.Key)
 	}
 	e.handlers[r.Cmd.ID](c)
-	e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false
+	e.KS.OnNewOrMiss, e.KS.HideExpired, e.KS.HideKept = nil, false, false
 	if e.abandoned {
 		e.Commands--
 		if e.KS.CountLookups && r.Key > 0 {

@@ -39,6 +39,9 @@ type Client struct {
 	NoLoop bool // the client is not notified of its own changes
 	// NoTouch means that the client's reads do not update access clocks (CLIENT NO-TOUCH).
 	NoTouch bool
+	// HidesExpired means that the client's reads do not see the expired keys and fields that the shard keeps for an
+	// upstream server. That server's own commands must see them, because they ran before the expiry.
+	HidesExpired bool
 }
 
 // noLoopID returns the client's ID if it should not be notified of the command's changes, and 0 otherwise. A read-only

@@ -96,7 +96,7 @@ func (ks *Keyspace) AverageTTL(db int) int64 {
 // NextExpiry returns the earliest time after CallTime at which the key in record r or one of its fields expires, in
 // Unix milliseconds. It returns 0 if there is no such time, if r is 0, or if the key has already expired.
 func (ks *Keyspace) NextExpiry(r data.Ref) int64 {
-	if r == 0 || ks.accessPolicy.NoExpiry {
+	if r == 0 {
 		return 0
 	}
 	expiry := ks.Arena.Expiry(r)

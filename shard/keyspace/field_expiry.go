@@ -54,9 +54,9 @@ func ExpiredTriples(pack listpack.Pack, cutoff int64) (n int) {
 func hasPassed(expiry, cutoff int64) bool { return expiry != 0 && expiry <= cutoff }
 
 // FieldCutoff returns the time, in Unix milliseconds, by which a field must expire to count as expired. It is 0 under
-// AccessPolicy.NoExpiry.
+// AccessPolicy.NoExpiry, unless HideKept applies.
 func (ks *Keyspace) FieldCutoff() int64 {
-	if ks.accessPolicy.NoExpiry {
+	if ks.showsExpired() {
 		return 0
 	}
 	return ks.callTime

@@ -92,7 +92,7 @@ type Keyspace struct {
 	// The fields that most commands write come first, up to the hits and misses in counters. They share one cache line,
 	// because each such line has to move whenever another event loop runs a command on the shard.
 
-	// The engine sets the next three fields and OnNewOrMiss for each command.
+	// The engine sets the next four fields and OnNewOrMiss for each command.
 
 	// CountLookups makes Find count hits and misses. It is set for read-only commands.
 	CountLookups bool
@@ -101,12 +101,14 @@ type Keyspace struct {
 	// HideExpired makes Peek treat an expired key as missing without removing it. It is set for read-only commands
 	// while Paused is set.
 	HideExpired bool
+	// HideKept extends HideExpired to the keys and fields that AccessPolicy.NoExpiry keeps.
+	HideKept bool
 
-	observed bool   // there is a journal or an observer
 	clock    uint32 // the access clock that a key gets when it is used now
 	now      int64  // in Unix milliseconds
 	callTime int64  // see CallTime
 	journal  *Journal
+	observed bool // there is a journal or an observer
 
 	// OnNewOrMiss, if not nil, is called with missed false for each key that is created, and with missed true for each
 	// miss that Find counts. It is set only while a command is running.
@@ -236,13 +238,18 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 		return 0
 	}
 	if (hasPassed(ks.Arena.Expiry(r), ks.callTime) ||
-		ks.HasExpiringFields(r) && ks.allFieldsExpired(r, ks.callTime)) && !ks.accessPolicy.NoExpiry {
+		ks.HasExpiringFields(r) && ks.allFieldsExpired(r, ks.callTime)) && !ks.showsExpired() {
 		if !ks.HideExpired {
 			ks.expire(k, r)
 		}
 		return 0
 	}
 	return r
+}
+
+// showsExpired reports whether the running command sees expired keys and fields.
+func (ks *Keyspace) showsExpired() bool {
+	return ks.accessPolicy.NoExpiry && !(ks.HideKept && ks.HideExpired)
 }
 
 // PeekIncludingExpired returns the key's record even if the key has expired, or 0 if there is none. It changes nothing.
@@ -443,7 +450,7 @@ func (ks *Keyspace) RandomKey(db int, random func() uint64) data.Ref {
 	d := &ks.dbs[db]
 	for picks := 0; d.keys > 0; picks++ {
 		switch r := d.randomRecord(int(random()%uint64(d.keys)), random); {
-		case !ks.hasExpired(r), ks.accessPolicy.NoExpiry, ks.HideExpired && picks == maxHiddenPicks:
+		case !ks.hasExpired(r), ks.showsExpired(), ks.HideExpired && picks == maxHiddenPicks:
 			return r
 		case !ks.HideExpired:
 			k := ks.keyOf(db, r)

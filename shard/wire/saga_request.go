@@ -73,12 +73,13 @@ const (
 	stepWaits = 1
 	stepEach  = 2 // like stepRuns, but on many keys
 	// If any of these flags is set, the client's ID follows.
-	stepTracks  = 4
-	stepNoLoop  = 8
-	stepNoTouch = 16
-	stepClient  = stepTracks | stepNoLoop | stepNoTouch
+	stepTracks       = 4
+	stepNoLoop       = 8
+	stepNoTouch      = 16
+	stepHidesExpired = 32
+	stepClient       = stepTracks | stepNoLoop | stepNoTouch | stepHidesExpired
 	// The bits at and above stepExpectShift hold the step's engine.Expectation.
-	stepExpectShift = 5
+	stepExpectShift = 6
 )
 
 // A waiter's kind shares a byte with two flags. With waiterHasProbe, the number of the Probe command follows.
@@ -116,6 +117,9 @@ func appendStep(dst []byte, s *engine.SagaStep) []byte {
 		}
 		if s.Client.NoTouch {
 			flags |= stepNoTouch
+		}
+		if s.Client.HidesExpired {
+			flags |= stepHidesExpired
 		}
 		if dst = append(dst, flags); flags&stepClient != 0 {
 			dst = binary.AppendUvarint(dst, s.Client.ID)
@@ -273,6 +277,7 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	if flags&stepClient != 0 {
 		s.Client = engine.Client{
 			ID: r.uint(), Tracks: flags&stepTracks != 0, NoLoop: flags&stepNoLoop != 0, NoTouch: flags&stepNoTouch != 0,
+			HidesExpired: flags&stepHidesExpired != 0,
 		}
 		if flags &^= stepClient; flags == stepWaits {
 			r.fail()
