@@ -1,9 +1,12 @@
 package server_test
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/gateway/node/admission"
 )
 
 // TestImportHidesExpiredKeys checks that reads of all kinds miss the expired keys and fields that an import keeps.
@@ -31,4 +34,32 @@ func TestImportHidesExpiredKeys(t *testing.T) {
 	c.Expect("CONFIG SET replica-read-only no", "+OK")
 	c.Expect("PERSIST old", ":1")
 	c.Expect("HPERSIST h FIELDS 1 old", "[:1]")
+}
+
+// TestUploadEndsWithItsConnection checks that a restore whose client has died lets others write again, unless the data
+// is incomplete.
+func TestUploadEndsWithItsConnection(t *testing.T) {
+	node := servertest.Start(t)
+	c := servertest.Dial(t, node)
+	abandonUpload := func() {
+		uploader := servertest.Dial(t, node)
+		uploader.Match("TROUPE IMPORT FILES", "phase")
+		uploader.Match("TROUPE IMPORT DATA [", "phase")
+		c.Match("SET k new", "READONLY")
+		uploader.Conn.Close()
+		for strings.Contains(c.Do("TROUPE IMPORT STATUS"), "connecting") {
+			time.Sleep(time.Millisecond)
+		}
+		c.Match("TROUPE IMPORT DATA x", "has disconnected")
+	}
+	c.Expect("SET k old", "+OK")
+	abandonUpload()
+	c.Expect("SET k new GET", `"old"`)
+
+	interrupted := &admission.Upstream{ID: "id", Host: "files", Node: 4, State: admission.UpstreamLoading}
+	if _, err := node.UpstreamState.Swap(t.Context(), node.UpstreamState.Load().With(interrupted)); err != nil {
+		t.Fatal(err)
+	}
+	abandonUpload()
+	c.Match("GET k", "LOADING")
 }

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"math"
@@ -116,7 +117,7 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 		m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:
-		runAsync(s, r, func() error { return im.follow(u, requestedBy, false) }, (*reply.Writer).OK)
+		runAsync(s, r, func() error { return im.follow(nonce(), u, requestedBy, false) }, (*reply.Writer).OK)
 	}
 }
 
@@ -148,9 +149,13 @@ func runAsync(s *session.Session, r *session.LocalCall, work func() error, write
 func (im *Importer) troupeImport(s *session.Session, r *session.LocalCall) {
 	action, args := strings.ToLower(string(r.Args[2])), argbuf.Clone(r.Args[3:])
 	requestedBy := describeRequester(s)
+	var connected context.Context
+	if action == "files" {
+		connected = whileConnected(s)
+	}
 	var text []byte
 	runAsync(s, r, func() error {
-		st, err := im.runAction(action, args, requestedBy)
+		st, err := im.runAction(connected, action, args, requestedBy)
 		if err == nil {
 			text, err = json.Marshal(st)
 		}
@@ -158,7 +163,20 @@ func (im *Importer) troupeImport(s *session.Session, r *session.LocalCall) {
 	}, func(w *reply.Writer) { w.Bulk(text) })
 }
 
-func (im *Importer) runAction(action string, args [][]byte, requestedBy string) (Status, error) {
+// whileConnected returns a context that is cancelled when the client's connection closes. It replaces any earlier one.
+func whileConnected(s *session.Session) context.Context {
+	link, ctx := s.LinkCopy(), context.Background()
+	if link.Role == session.RoleClient {
+		ctx, link.Closed = context.WithCancel(ctx)
+		s.Link = &link
+	}
+	return ctx
+}
+
+// runAction runs an action of TROUPE IMPORT. connected is the result of whileConnected, and is only set for "files".
+func (im *Importer) runAction(
+	connected context.Context, action string, args [][]byte, requestedBy string,
+) (Status, error) {
 	switch {
 	case len(args) == 1 && action == "data":
 		return im.receive(args[0])
@@ -174,10 +192,10 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 		if action == "inspect" {
 			return Status{Phase: phases.None, Source: source.Source}, nil
 		}
-		return Status{Phase: phases.Connecting, Source: source.Source}, im.follow(u, requestedBy, true)
+		return Status{Phase: phases.Connecting, Source: source.Source}, im.follow(nonce(), u, requestedBy, true)
 	case len(args) > 0:
 	case action == "files":
-		return Status{Phase: phases.Connecting}, im.follow(nil, requestedBy, false)
+		return Status{Phase: phases.Connecting}, im.beginUpload(connected, requestedBy)
 	case action == "cancel":
 		return im.cancelUpload()
 	case action == opStop:

@@ -18,6 +18,7 @@ const loadPollInterval = 250 * time.Millisecond
 
 var (
 	errUploadTimeout = errors.New("the client stopped sending files")
+	errUploaderLeft  = errors.New("the client that was sending the files has disconnected")
 	errUploadLost    = errors.New("the node that was receiving the files has restarted")
 	errNoUpload      = errors.New("no file import is in progress on this node")
 )
@@ -59,6 +60,29 @@ func (u *upload) Read(b []byte) (int, error) {
 	n := copy(b, u.rest)
 	u.rest = u.rest[n:]
 	return n, nil
+}
+
+// uploader is the client that has started an import from files.
+type uploader struct {
+	importID  string
+	connected context.Context
+}
+
+// beginUpload starts an import from the files that a client is going to send.
+func (im *Importer) beginUpload(connected context.Context, requestedBy string) error {
+	id := nonce()
+	im.uploader.Store(&uploader{id, connected})
+	return im.follow(id, nil, requestedBy, false)
+}
+
+// uploaderLeft stops the job, so that clients can write again. A job that has begun to delete keys continues instead,
+// because it has all of the files, and clients must not see a part of them.
+func (j *job) uploaderLeft(v phases.View) phases.Step {
+	if j.machine.BeganDeleting() {
+		return phases.NoStep
+	}
+	j.cancel(errUploaderLeft)
+	return j.machine.Stop(v)
 }
 
 // receive passes the next chunk of an upload to the job. An empty chunk marks the end, and makes receive wait up to

@@ -3,6 +3,7 @@ package upstream
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,9 +29,11 @@ type uploadSource struct {
 
 func (u *uploadSource) receive() (_ []*stagedData, err error) {
 	j := u.job
-	if !j.uploadID.CompareAndSwap(j.record.ID, "") {
+	client := j.uploader.Load()
+	if client == nil || client.importID != j.record.ID || !j.uploader.CompareAndSwap(client, nil) {
 		return nil, errUploadLost
 	}
+	context.AfterFunc(client.connected, func() { j.send(j.uploaderLeft) })
 	if u.staged, err = newStagedData(j); err != nil {
 		return nil, err
 	}

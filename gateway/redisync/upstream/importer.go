@@ -69,8 +69,8 @@ type Importer struct {
 	reconciled  syncutil.Broadcast        // notified when the driver has acted on the catalog's record
 	stopped     chan struct{}             // closed by confirmStop when the node's last job has exited
 	confirmStop func()
-	job         atomic.Pointer[job] // the most recent job
-	uploadID    atomic.Value        // the ID of the import from files whose upload a client is about to send
+	job         atomic.Pointer[job]      // the most recent job
+	uploader    atomic.Pointer[uploader] // the client that is about to send files
 	announcer   announcer
 }
 
@@ -145,8 +145,8 @@ func (im *Importer) assigned() *admission.Upstream {
 }
 
 // follow makes the cluster follow the source u, replacing any current source. If u is nil, the source is an upload of
-// files. requestedBy describes the client, and mayScan is as in admission.Upstream.
-func (im *Importer) follow(u *url.URL, requestedBy string, mayScan bool) error {
+// files. requestedBy describes the client, and id and mayScan are as in admission.Upstream.
+func (im *Importer) follow(id string, u *url.URL, requestedBy string, mayScan bool) error {
 	topo := im.Server.Topology.Load()
 	if topo.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool {
 		return topo.LacksCommand(n, replicaofSpec.Number)
@@ -154,14 +154,12 @@ func (im *Importer) follow(u *url.URL, requestedBy string, mayScan bool) error {
 		return saga.ErrUnsupported
 	}
 	next := &admission.Upstream{
-		ID: nonce(), Node: topo.Self, Host: FilesSource, RequestedBy: requestedBy, MayScan: mayScan,
+		ID: id, Node: topo.Self, Host: FilesSource, RequestedBy: requestedBy, MayScan: mayScan,
 		State: admission.UpstreamDown,
 	}
 	if u != nil {
 		next.URL, next.Host = u.String(), u.Hostname()
 		next.Port, _ = strconv.Atoi(u.Port()) // ParseURL has validated it
-	} else {
-		im.uploadID.Store(next.ID)
 	}
 	if err := upstreamstate.CheckSize(next); err != nil {
 		return err

@@ -184,6 +184,9 @@ func (m *Machine) Switched(v View) Step { return m.setGoal(v, complete) }
 // Stop stops the import, unless it has been switched.
 func (m *Machine) Stop(v View) Step { return m.setGoal(v, stop) }
 
+// BeganDeleting reports whether an import from files has reached the step Load, which deletes the existing keys.
+func (m *Machine) BeganDeleting() bool { return m.report.Phase != Connecting }
+
 func (m *Machine) setGoal(v View, g goal) Step {
 	if m.goal == keepRunning {
 		m.goal = g
