@@ -43,7 +43,7 @@ var allowedImporters = map[string][]string{
 	"github.com/tidwall/redcon":               {"shard/reply", "gateway/resp/client", "bench/load/resptest"},
 	"github.com/zeebo/xxh3": {
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
-		"shard/types/vectorset", "coordinator/batch", "coordinator/programs",
+		"shard/types/vectorset", "shard/data/centroid", "coordinator/batch", "coordinator/programs",
 	},
 	"go.etcd.io/raft/v3": {"coordinator/cluster/consensus"},
 	"golang.org/x/sync":  {"shard/storage/archive", "gateway/backup/archiver"},

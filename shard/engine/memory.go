@@ -30,6 +30,7 @@ type Memory struct {
 	callOverhead, callGrowth atomic.Int64
 	// Backlogs holds the changes that wait for the backup archive. They do not count toward maxmemory.
 	Backlogs backlog.Pool
+	cache    data.ReadCache
 }
 
 // A shard's reported size may be off by 1/granularityDivisor of the limit or by minGranularity bytes, whichever is

@@ -35,6 +35,8 @@ type Header struct {
 	MergedLen    int
 	MergedWeight int64
 	Compressions int64 // how often the digest has been compressed
+	// Checksum covers the encoded centroids, so that a header alone tells whether a digest has changed.
+	Checksum uint64
 }
 
 // Empty returns the header of a digest without observations. compression must be between 1 and MaxCompression.

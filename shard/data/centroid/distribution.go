@@ -2,6 +2,7 @@ package centroid
 
 import (
 	"math"
+	"slices"
 	"sort"
 )
 
@@ -45,6 +46,13 @@ func (d *Distribution) Load(b []byte) {
 	if last := d.Centroids[d.Len-1]; last.Weight > 1 && d.Max > last.Mean {
 		d.spans = append(d.spans, span{d.Max, float64(rank - 1), float64(rank)})
 	}
+}
+
+// Clone returns a copy of d without spare capacity, and the number of bytes that its slices take.
+func (d *Distribution) Clone() (clone Distribution, bytes int) {
+	const spanBytes = 24
+	clone = Distribution{Digest{d.Header, slices.Clone(d.Centroids)}, slices.Clone(d.spans)}
+	return clone, centroidBytes*cap(clone.Centroids) + spanBytes*cap(clone.spans)
 }
 
 // line returns the ranks between which the curve rises from span i-1 to span i.

@@ -4,12 +4,14 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/zeebo/xxh3"
 )
 
 // An encoded digest consists of the fields of its Header, followed by space for Capacity centroids. Each field and each
 // half of a centroid is a little-endian number of 8 bytes. The space after the last centroid has no meaning.
 const (
-	HeaderBytes   = 64
+	HeaderBytes   = 72
 	centroidBytes = 16
 )
 
@@ -27,7 +29,7 @@ func DecodeHeader(b []byte) Header {
 	return Header{
 		Compression: int(field(0)), Min: math.Float64frombits(field(1)), Max: math.Float64frombits(field(2)),
 		Len: int(field(3)), Weight: int64(field(4)), MergedLen: int(field(5)), MergedWeight: int64(field(6)),
-		Compressions: int64(field(7)),
+		Compressions: int64(field(7)), Checksum: field(8),
 	}
 }
 
@@ -36,6 +38,7 @@ func (h *Header) Encode(dst []byte) {
 	for i, field := range [...]uint64{
 		uint64(h.Compression), math.Float64bits(h.Min), math.Float64bits(h.Max),
 		uint64(h.Len), uint64(h.Weight), uint64(h.MergedLen), uint64(h.MergedWeight), uint64(h.Compressions),
+		h.Checksum,
 	} {
 		le.PutUint64(dst[8*i:], field)
 	}
@@ -57,10 +60,19 @@ func (d *Digest) Decode(b []byte) {
 
 // Encode writes the first UsedBytes of the digest to dst.
 func (d *Digest) Encode(dst []byte) {
-	d.Header.Encode(dst)
 	for i, c := range d.Centroids {
 		c.encode(dst[HeaderBytes+i*centroidBytes:])
 	}
+	d.Checksum = extendChecksum(0, dst[HeaderBytes:d.UsedBytes()])
+	d.Header.Encode(dst)
+}
+
+// extendChecksum adds encoded centroids to the Checksum of those before them.
+func extendChecksum(sum uint64, centroids []byte) uint64 {
+	for ; len(centroids) > 0; centroids = centroids[centroidBytes:] {
+		sum = xxh3.HashSeed(centroids[:centroidBytes], sum)
+	}
+	return sum
 }
 
 // Valid reports whether b is a digest whose header agrees with its centroids.
@@ -75,7 +87,7 @@ func Valid(b []byte) bool {
 	}
 	var d Digest
 	d.Decode(b)
-	h.Len, h.Weight = 0, 0
+	h.Len, h.Weight, h.Checksum = 0, 0, extendChecksum(0, b[HeaderBytes:d.UsedBytes()])
 	for _, c := range d.Centroids {
 		if c.Weight < 1 || !h.count(c) {
 			return false
@@ -105,11 +117,12 @@ func Observe(value Value, observations []float64) bool {
 			return false
 		}
 	}
-	h.Encode(value.Edit(0, HeaderBytes))
 	added := value.Edit(from, h.UsedBytes())
 	for i, x := range observations {
 		Centroid{x, 1}.encode(added[i*centroidBytes:])
 	}
+	h.Checksum = extendChecksum(h.Checksum, added)
+	h.Encode(value.Edit(0, HeaderBytes))
 	return true
 }
 

@@ -14,6 +14,9 @@ import (
 // sortWork is the work of sorting one centroid or of searching for one, in the elements of engine.Ctx.ExceedsBudget.
 const sortWork = 8
 
+// scannedPerWork is how many sorted centroids TDIGEST.TRIMMED_MEAN reads in the time of one such element.
+const scannedPerWork = 16
+
 // scratch holds the buffers that commands reuse.
 type scratch struct {
 	numbers      []float64
@@ -70,15 +73,35 @@ func openWithNumbers(c *engine.Ctx, parse parser) (v keyspace.ByteValue, numbers
 	return v, s.numbers, true
 }
 
-// distribution compresses a copy of the digest, because a read must not change it. If the result is nil, the handler
-// must return; see sketch.MayWork.
+// sorted is the cached distribution of the digest that has the given header.
+type sorted struct {
+	header [centroid.HeaderBytes]byte
+	centroid.Distribution
+}
+
+// maxUncachedLen is the number of centroids up to which sorting them is about as fast as the cache.
+const maxUncachedLen = 8
+
+// distribution compresses a copy of the digest, because a read must not change it. The copy is cached until the digest
+// changes, so it must not be modified. If the result is nil, the handler must return; see sketch.MayWork.
 func distribution(c *engine.Ctx, val []byte) *centroid.Distribution {
+	header := [centroid.HeaderBytes]byte(val)
+	if s, ok := c.Cached().(*sorted); ok && s.header == header {
+		if !sketch.MayWork(c, s.Len/scannedPerWork+len(c.Args)*sortWork) {
+			return nil
+		}
+		return &s.Distribution
+	}
 	n := centroid.DecodeHeader(val).Len
 	if !sketch.MayWork(c, (n+len(c.Args))*sortWork) {
 		return nil
 	}
 	d := &scratchFor(c, n).distribution
 	d.Load(val)
+	if n > maxUncachedLen {
+		clone, bytes := d.Clone()
+		c.Cache(&sorted{header, clone}, bytes)
+	}
 	return d
 }
 

@@ -24,7 +24,7 @@ var infoSpec = command.Spec{
 }
 
 // overheadBytes is what RedisBloom reports as memory usage beyond the size of Troupe's value.
-const overheadBytes = 16
+const overheadBytes = 8
 
 func info(c *engine.Ctx) {
 	v, ok := sketch.Open(c, Kind, ErrNoKey)
