@@ -241,6 +241,11 @@ func (t *trackingTable) Part(k *keyspace.Key, _ keyspace.OrderedObject, _ []byte
 	t.invalidate(k.Name)
 }
 
+// Spliced implements keyspace.Observer.
+func (t *trackingTable) Spliced(k *keyspace.Key, _ keyspace.OrderedObject, _ []byte, _ keyspace.Splice) {
+	t.invalidate(k.Name)
+}
+
 // Inserted implements keyspace.Observer.
 func (t *trackingTable) Inserted(k *keyspace.Key, _ keyspace.ListObject, _ int, _ []byte) {
 	t.invalidate(k.Name)

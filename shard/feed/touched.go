@@ -45,6 +45,11 @@ func (t *Touched) Part(k *keyspace.Key, obj keyspace.OrderedObject, name []byte)
 	}
 }
 
+// Spliced implements keyspace.Observer.
+func (t *Touched) Spliced(k *keyspace.Key, obj keyspace.OrderedObject, name []byte, _ keyspace.Splice) {
+	t.Part(k, obj, name)
+}
+
 // Renamed implements keyspace.Observer.
 func (t *Touched) Renamed(from, to *keyspace.Key) {
 	t.Key(from)

@@ -174,6 +174,8 @@ func (imp *Import) element(op byte) bool {
 	case opField:
 		val, expiry := imp.in.byteString(), imp.in.number()
 		return !imp.in.failed && imp.putElement(imp.current.table, name, val, expiry)
+	case opSplice:
+		return imp.splice(name)
 	case opDrop:
 		if !imp.in.failed {
 			imp.current.table.Drop(name)

@@ -50,6 +50,7 @@ const (
 	undoFunc                    // calls funcs[clock]
 	undoBytes                   // restores the part of a byte value that starts at offset clock
 	undoResize                  // is like undoBytes, and makes the value end after that part
+	undoSplice                  // restores the bytes [expiry, hash) of a part of elements[clock]
 )
 
 // SetJournal records subsequent changes in j. A nil j stops journaling.
@@ -80,6 +81,8 @@ func (ks *Keyspace) Rollback(j *Journal) {
 			ks.restore(u, j)
 		case u.kind == undoBytes, u.kind == undoResize:
 			ks.restoreBytes(u, j)
+		case u.kind == undoSplice:
+			j.restoreSplice(u)
 		case u.existed:
 			name, val := j.nameAndValue(u)
 			putElement(j.elements[u.clock], name, val, uint64(u.expiry))

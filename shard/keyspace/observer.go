@@ -35,6 +35,8 @@ type Observer interface {
 	// Part reports that a named part of the key's OrderedObject, such as a stream entry, is about to be added, changed
 	// or removed.
 	Part(k *Key, obj OrderedObject, name []byte)
+	// Spliced is like Part for a change within an existing part.
+	Spliced(k *Key, obj OrderedObject, name []byte, s Splice)
 	// Inserted reports that val is about to be inserted at index i of the key's large list. i may equal the list's
 	// length.
 	Inserted(k *Key, obj ListObject, i int, val []byte)

@@ -53,6 +53,9 @@ const (
 	// opResize is followed by the new length of the open byte value, which is truncated or padded with zeros, or of the
 	// open string, which is padded.
 	opResize = 25
+	// opSplice is followed by the name of a part of the open value, an offset, a length, and the bytes that replace
+	// that range.
+	opSplice = 26
 )
 
 // AppendStaged appends an operation that makes an Import apply the result of txn.Tables.Staged.

@@ -1,6 +1,10 @@
 package keyspace
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/troupedb/troupe/shard/data/bulk"
+)
 
 // NamedObject is a large value that consists of named parts. It is either a TableObject or an OrderedObject.
 type NamedObject interface {
@@ -56,6 +60,7 @@ func (s scanObserver) Part(k *Key, obj OrderedObject, name []byte) {
 
 // writeOrderedParts writes the changed parts of an OrderedObject.
 func (r *Recorder) writeOrderedParts(t *keyChanges, o OrderedObject) {
+	r.ops = bulk.Append(r.ops, t.edits)
 	for t.elements.len() > 0 {
 		name := t.elements.pop()
 		if val, found := o.Part(name); found {

@@ -172,6 +172,11 @@ func (r *opReader) skipValueArguments(code byte) {
 		r.byteString()
 		r.byteString()
 		r.number()
+	case opSplice:
+		r.byteString()
+		r.number()
+		r.number()
+		r.byteString()
 	case opItem, opDrop:
 		r.byteString()
 	case opCount, opReserve, opResize:

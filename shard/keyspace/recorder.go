@@ -55,7 +55,7 @@ type keyChanges struct {
 	kept      int        // the shortest length that it has had, if resized is set
 	before    span       // range of Recorder.oldValues that holds the old small collection, if it will be patched
 	elements  nameQueue  // changed elements of a table
-	edits     []byte     // encoded operations on a list
+	edits     []byte     // encoded operations on a list, or splices
 	object    Object     // the value to which elements or edits apply
 	locked    bool       // the changes belong to a running saga
 	written   bool       // writeKey has already written the changes

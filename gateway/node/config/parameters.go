@@ -268,7 +268,7 @@ var parameters = slices.Concat([]parameter{
 		doc: "The number of entries at which a stream starts a new block."},
 	{name: "json-max-packed-bytes", kind: integer{min: jsondoc.MinPageBytes, max: 1 << 20, memory: true},
 		defaultValue: "65536",
-		doc:          "The size in bytes beyond which a JSON document is divided into pages."},
+		doc:          "The size in bytes beyond which any JSON document is divided into pages."},
 	{name: "hll-sparse-max-bytes", kind: anyBytes, defaultValue: "3000",
 		doc: "The size in bytes beyond which a HyperLogLog changes from the sparse to the dense encoding."},
 

@@ -15,6 +15,9 @@ type Builder struct {
 	// pages is set while an Editor changes a paged document. References are then copied as they are, and large
 	// containers become drafts. Otherwise, the result is packed.
 	pages *Pages
+	// plan is set while the only target of an edit is paged. Concat, WithElements, WithoutElement and WithMember may
+	// then plan an edit in place, so a Change must pass only its target to them, and must append nothing else.
+	plan *plan
 }
 
 // Null appends null.
@@ -56,10 +59,43 @@ func (b *Builder) String(text []byte) {
 	b.Buf = append(b.Buf, text...)
 }
 
-// Concat appends the string that consists of first and second.
-func (b *Builder) Concat(first, second []byte) {
+// Concat appends a copy of the string v that ends with suffix.
+func (b *Builder) Concat(v Value, suffix []byte) {
+	if b.plan != nil && b.plan.extend(v, suffix) {
+		b.planned(v)
+		return
+	}
+	b.concat(v.Text(), suffix)
+}
+
+func (b *Builder) concat(first, second []byte) {
 	b.stringHeader(len(first) + len(second))
 	b.Buf = append(append(b.Buf, first...), second...)
+}
+
+// WithElements appends a copy of array that has count more elements, which are in entries, before the given index.
+func (b *Builder) WithElements(array Value, index int, entries []byte, count int) {
+	if b.plan != nil && b.plan.insert(array, index, entries, count) {
+		b.planned(array)
+		return
+	}
+	start := b.Begin()
+	b.Children(array, 0, index)
+	b.Buf = append(b.Buf, entries...)
+	b.Children(array, index, array.Len())
+	b.EndArray(start, array.Len()+count, array.Format())
+}
+
+// WithoutElement appends a copy of array that lacks the element at the given index.
+func (b *Builder) WithoutElement(array Value, index int) {
+	if b.plan != nil && b.plan.remove(array, index) {
+		b.planned(array)
+		return
+	}
+	start := b.Begin()
+	b.Children(array, 0, index)
+	b.Children(array, index+1, array.Len())
+	b.EndArray(start, array.Len()-1, array.Format())
 }
 
 func (b *Builder) stringHeader(n int) {

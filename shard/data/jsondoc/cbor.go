@@ -259,7 +259,7 @@ func appendCBORHead(dst []byte, major byte, n uint64) []byte {
 // HasNarrowArray reports whether v contains an array whose Format is narrower than Float64, which text cannot express.
 func (v Value) HasNarrowArray() bool {
 	if format := v.Format(); format != Mixed {
-		return format.isNarrow()
+		return format.IsNarrow()
 	}
 	for c := v.Children(); c.Next(); {
 		if c.Value.IsContainer() && c.Value.HasNarrowArray() {

@@ -1,6 +1,9 @@
 package jsondoc
 
-import "iter"
+import (
+	"iter"
+	"math"
+)
 
 // Cursor visits the children of a container in order.
 type Cursor struct {
@@ -71,10 +74,35 @@ func (c *Cursor) Skip(n int) (cost int) {
 		c.rest, c.offset, c.index = c.rest[n*width:], c.offset+uint32(n*width), c.index+int32(n)
 		return cost
 	}
-	for range n {
-		c.Next()
+	entries := n
+	if c.isObject {
+		entries *= 2
 	}
+	length, size := measureEntries(c.rest, entries)
+	c.rest, c.offset, c.index = c.rest[length:], c.offset+uint32(size), c.index+int32(n)
 	return cost + n
+}
+
+// measureEntries returns the length of the first n entries, and the sum of Value.Size over them.
+func measureEntries(entries []byte, n int) (length, size int) {
+	for ; n > 0; n-- {
+		switch tag := entries[length]; { // The most common entries avoid the call of entrySize.
+		case tag >= tagShortString:
+			length += 1 + int(tag-tagShortString)
+		case tag >= tagSmallInt:
+			length++
+		case tag == tagInt:
+			for length += 2; entries[length-1] >= 0x80; {
+				length++
+			}
+		case tag == tagReference:
+			size += Root(entries[length:][:referenceBytes]).Size() - referenceBytes
+			length += referenceBytes
+		default:
+			length += entrySize(entries[length:])
+		}
+	}
+	return length, size + length
 }
 
 // seekLeaf moves c to the start of the leaf with the child at the given index. If there is no such child, it moves c to
@@ -84,25 +112,22 @@ func (c *Cursor) seekLeaf(index int) bool {
 		c.rest, c.index = nil, int32(index)
 		return false
 	}
-	c.seek(func(r run) bool { return index < r.end() })
+	c.seek(index, math.MaxUint32)
 	return true
 }
 
 // seekOffset moves c to the start of the leaf that contains an offset.
-func (c *Cursor) seekOffset(offset uint32) {
-	c.seek(func(r run) bool { return offset < r.offset+r.size() })
-}
+func (c *Cursor) seekOffset(offset uint32) { c.seek(math.MaxInt, offset) }
 
-// seek moves c to the start of the first leaf that extends beyond some position. There must be such a leaf.
-func (c *Cursor) seek(extendsBeyond func(run) bool) {
+// seek moves c to the start of the first leaf that extends beyond the index or the offset. There must be such a leaf.
+func (c *Cursor) seek(index int, offset uint32) {
 	r := run{reference: c.tree[:], pages: c.Value.pages, offset: c.start}
 	for r.level() > leafLevel {
-		for part := range r.parts() {
-			if extendsBeyond(part) {
-				r = part
-				break
-			}
+		part := reference(r.pages.page(r.id()))
+		for ; index >= r.first+part.count() && offset >= r.offset+part.size(); part = part[referenceBytes:] {
+			r.first, r.offset = r.first+part.count(), r.offset+part.size()
 		}
+		r.reference = part[:referenceBytes]
 	}
 	c.enter(r)
 }

@@ -29,6 +29,7 @@ type Editor struct {
 	all       []target // the memory of pending
 	change    Change   // nil while deleting
 	mayRepeat int      // the bytes that may still be changed a second time
+	ownPlan   plan
 }
 
 // Targets that repeat or contain each other make an edit process the same bytes again. It may do that with
@@ -42,7 +43,9 @@ type target struct{ offset, index uint32 }
 
 // Apply replaces each of the targets, which are values within root. A target is changed after those that it contains,
 // and once for each time that it is listed. Apply returns the first error of change, ErrTooLarge or ErrTooRepetitive.
-func (e *Editor) Apply(root Value, targets []Value, change Change) error {
+//
+// If change is nil, the targets are deleted. They must then be a result of Outermost that does not include root.
+func (e *Editor) Apply(root Value, targets []Value, change Change) (err error) {
 	e.Buf, e.pages, e.all, e.change = e.Buf[:0], root.pages, e.all[:0], change
 	e.mayRepeat = baseRepeatedBytes + maxRepetitions*root.Size()
 	for i, v := range targets {
@@ -52,20 +55,35 @@ func (e *Editor) Apply(root Value, targets []Value, change Change) error {
 		return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(a.index, b.index))
 	})
 	e.pending = e.all
-	err := e.rewrite(root)
+	e.ownPlan.reset()
+	if root.IsPaged() {
+		e.pages.plan = nil
+	}
+	if root.IsPaged() && len(targets) == 1 {
+		err = e.applyToOne(root, targets[0])
+	} else {
+		err = e.rewrite(root)
+	}
+	if e.pages == nil || e.pages.plan == nil {
+		e.ownPlan.reset()
+	}
 	e.change, e.pages = nil, nil
-	if err == nil && Root(e.Buf).Size() > e.Limit {
+	if err == nil && Root(e.Buf).Size()+e.ownPlan.growth() > e.Limit {
 		return ErrTooLarge
 	}
 	return err
 }
 
-// Delete removes the targets from their containers. They must be a result of Outermost that does not include root.
-func (e *Editor) Delete(root Value, targets []Value) error { return e.Apply(root, targets, nil) }
+// InPlace reports whether Pages.Commit will make the last edit in place, and how many bytes it may have to copy for
+// that. Buf then refers to the original document.
+func (e *Editor) InPlace() (copiedBytes int, ok bool) {
+	return e.ownPlan.copiedBytes(), len(e.ownPlan.splices) > 0
+}
 
-// Trim releases each of the Editor's buffers that has more than maxBytes.
+// Trim drops the references to the document, and releases each of the Editor's buffers that has more than maxBytes.
 func (e *Editor) Trim(maxBytes int) {
 	const targetBytes = 8
+	e.ownPlan.reset()
 	if cap(e.Buf) > maxBytes {
 		e.Buf = nil
 	}
@@ -142,6 +160,7 @@ func (e *Editor) rewriteContainer(v Value) (err error) {
 	}
 	if err == nil {
 		e.endLike(v, start, v.Len()-deleted.elements)
+		e.inheritIndex(v, start)
 		e.removeMembers(start, deleted.names)
 	}
 	return err

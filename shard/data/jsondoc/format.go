@@ -26,8 +26,8 @@ func (f Format) width() int { return formatWidths[f&formatMask] }
 // formatOf returns the format in the layout of a container. That of an object is Mixed.
 func formatOf(layout byte) Format { return Format(layout & formatMask) }
 
-// isNarrow reports whether f has fewer numbers than Float64.
-func (f Format) isNarrow() bool { return f != Mixed && f != Float64 }
+// IsNarrow reports whether f has fewer numbers than Float64.
+func (f Format) IsNarrow() bool { return f != Mixed && f != Float64 }
 
 // String returns the name that RedisJSON's errors use.
 func (f Format) String() string { return [...]string{"mixed", "F16", "BF16", "F32", "F64"}[f] }

@@ -2,6 +2,7 @@ package jsondoc
 
 import (
 	"bytes"
+	"math"
 	"slices"
 )
 
@@ -12,14 +13,21 @@ const maxScannedMembers = 16
 type members struct {
 	list  []member
 	index map[string]int // into list; nil while the list is short
+	count int            // includes the members in member.unchanged
+
+	// These fields are set by membersFor for a paged object.
+	original Value
+	changes  []nameChange
 }
 
 type member struct {
-	name  []byte
-	value Value
-	patch Value // is merged into value if it is not null; see Builder.Merge
-	// run, if set, refers to consecutive unchanged members, and the other fields are unused; see membersFor.
-	run reference
+	name     []byte
+	position int // in the object
+	value    Value
+	patch    Value // is merged into value if it is not null; see Builder.Merge
+	// unchanged, if set, holds consecutive members or the reference to a run, and the other fields are unused; see
+	// membersFor.
+	unchanged []byte
 }
 
 // membersOf returns the members of v, or none if v is not an object. If a name is repeated, it keeps its first position
@@ -35,64 +43,91 @@ func membersOf(v Value) (m members) {
 	return m
 }
 
-// maxFilteredNames is the number of names up to which asking a branch's filter is faster than reading its leaves.
-const maxFilteredNames = 64
-
 // membersFor is like membersOf for a change that concerns only the given names, and removes at most the given number of
-// them. Of a paged object, it lists only the leaves that have those names or the members that will take their places.
+// them. Of a large object, it lists only those members, and the ones that may take their places.
 func membersFor(v Value, names [][]byte, removals int) members {
-	if !v.IsPaged() || v.Kind() != Object {
+	if v.isShort() || v.Kind() != Object {
 		return membersOf(v)
 	}
 	l := memberLoader{members: members{index: map[string]int{}}, firstMoved: v.Len() - removals}
+	index := v.nameIndex(new(math.MaxInt))
 	for _, name := range names {
-		l.wanted.add(name)
-		l.hashes = append(l.hashes, hashName(name))
+		if index == nil {
+			l.wanted.add(name)
+		} else if position, ok := index.find(name); ok {
+			l.positions = append(l.positions, position)
+		}
 	}
-	l.load(v.wholeRun())
+	slices.Sort(l.positions)
+	if v.IsPaged() {
+		l.load(v.wholeRun())
+	} else {
+		l.loadChildren(v.Children(), v.Len())
+	}
+	l.original, l.count = v, v.Len()
 	return l.members
 }
+
+// isShort reports whether v has so few children that membersFor lists all of them.
+func (v Value) isShort() bool { return !v.IsPaged() && v.Len() <= maxScannedMembers }
 
 // memberLoader is the state of membersFor.
 type memberLoader struct {
 	members
-	wanted     members
-	hashes     []uint64 // of the wanted names
-	firstMoved int      // the index of the first member that may take the place of another
+	wanted     members // the wanted names, if the object has no index
+	positions  []int   // where they can be otherwise, in ascending order
+	firstMoved int     // the index of the first member that may take the place of another
 }
 
 // load lists the members in r, or r itself if none of them is needed.
 func (l *memberLoader) load(r run) {
 	items, names := len(l.list), len(l.index)
 	switch {
-	case r.end() <= l.firstMoved && !l.mayHaveWanted(r):
+	case l.nextCandidate(r.first) >= r.end():
 	case r.level() == leafLevel:
-		for c := r.children(); c.Next(); {
-			l.add(c.Name).value = c.Value
-		}
+		l.loadChildren(r.children(), r.end())
 	default:
 		for part := range r.parts() {
 			l.load(part)
 		}
 	}
 	if len(l.index) == names {
-		l.list = append(l.list[:items], member{run: r.reference})
+		l.list = l.list[:items]
+		l.keep(r.appendAs(nil, tagRun))
 	}
 }
 
-func (l *memberLoader) mayHaveWanted(r run) bool {
-	switch {
-	case r.level() == leafLevel:
-		for c := r.children(); c.Next(); {
-			if l.wanted.find(c.Name) >= 0 {
-				return true
-			}
+// loadChildren lists the members of a leaf or a packed object, which end before the given position.
+func (l *memberLoader) loadChildren(c Cursor, end int) {
+	unchanged := c.rest
+	for i := l.nextCandidate(int(c.index)); i < end; i = l.nextCandidate(i + 1) {
+		c.Skip(i - int(c.index))
+		before := unchanged[:len(unchanged)-len(c.rest)]
+		c.Next()
+		if i >= l.firstMoved || len(l.positions) > 0 || l.wanted.find(c.Name) >= 0 {
+			l.keep(before)
+			l.index[string(c.Name)], unchanged = len(l.list), c.rest
+			l.list = append(l.list, member{name: c.Name, position: i, value: c.Value})
 		}
-		return false
-	case r.level() == filterLevel && len(l.hashes) <= maxFilteredNames:
-		return slices.ContainsFunc(l.hashes, r.filter(new(int)).mayHave)
 	}
-	return true
+	l.keep(unchanged)
+}
+
+func (l *memberLoader) keep(entries []byte) {
+	if len(entries) > 0 {
+		l.list = append(l.list, member{unchanged: entries})
+	}
+}
+
+// nextCandidate returns the first position, from the given one onward, whose member may be needed.
+func (l *memberLoader) nextCandidate(from int) int {
+	if len(l.wanted.list) > 0 || from >= l.firstMoved {
+		return from
+	}
+	if i, _ := slices.BinarySearch(l.positions, from); i < len(l.positions) {
+		return min(l.positions[i], l.firstMoved)
+	}
+	return l.firstMoved
 }
 
 // find returns the index of the member with the given name, or -1.
@@ -111,7 +146,9 @@ func (m *members) add(name []byte) *member {
 	if i := m.find(name); i >= 0 {
 		return &m.list[i]
 	}
-	m.list = append(m.list, member{name: name})
+	m.list = append(m.list, member{name: name, position: m.count})
+	m.noteChange(name, m.count)
+	m.count++
 	if m.index != nil {
 		m.index[string(name)] = len(m.list) - 1
 	} else if len(m.list) > maxScannedMembers {
@@ -133,15 +170,27 @@ func (m *members) remove(name []byte) {
 		m.index[string(m.list[last].name)] = i
 		delete(m.index, string(name))
 	}
-	m.list[i], m.list = m.list[last], m.list[:last]
+	m.noteChange(name, removedName)
+	if moved := &m.list[last]; i != last {
+		moved.position = m.list[i].position
+		m.noteChange(moved.name, removedName)
+		m.noteChange(moved.name, moved.position)
+	}
+	m.list[i], m.list, m.count = m.list[last], m.list[:last], m.count-1
+}
+
+func (m *members) noteChange(name []byte, position int) {
+	if m.original.IsPaged() {
+		m.changes = append(m.changes, nameChange{name, position})
+	}
 }
 
 // object appends the members as an object.
 func (b *Builder) object(m members) {
 	start := b.Begin()
 	for _, member := range m.list {
-		if member.run != nil { // The object is then paged, and EndObject counts its members itself.
-			b.Buf = member.run.appendAs(b.Buf, tagRun)
+		if member.unchanged != nil {
+			b.Buf = append(b.Buf, member.unchanged...)
 			continue
 		}
 		b.String(member.name)
@@ -151,7 +200,8 @@ func (b *Builder) object(m members) {
 			b.Merge(member.value, member.patch)
 		}
 	}
-	b.EndObject(start, len(m.list))
+	b.EndObject(start, m.count)
+	b.inheritIndex(m.original, start, m.changes...)
 }
 
 // Merge appends the result of applying a merge patch to target, as RFC 7386 defines it.
@@ -162,7 +212,7 @@ func (b *Builder) Merge(target, patch Value) {
 	}
 	var names [][]byte
 	removals := 0
-	for c := patch.Children(); target.IsPaged() && c.Next(); {
+	for c := patch.Children(); !target.isShort() && c.Next(); {
 		names = append(names, c.Name)
 		if c.Value.Kind() == Null {
 			removals++
@@ -181,11 +231,23 @@ func (b *Builder) Merge(target, patch Value) {
 
 // WithMember appends a copy of object with one more member. The object must not have that name.
 func (b *Builder) WithMember(object Value, name []byte, v Value) {
+	if start := len(b.Buf); b.plan != nil {
+		b.String(name)
+		b.Value(v)
+		isPlanned := b.plan.insert(object, object.Len(), b.Buf[start:], 1)
+		b.Buf = b.Buf[:start]
+		if isPlanned {
+			b.plan.changeName(object, name, object.Len())
+			b.planned(object)
+			return
+		}
+	}
 	start := b.Begin()
 	b.Children(object, 0, object.Len())
 	b.String(name)
 	b.Value(v)
 	b.EndObject(start, object.Len()+1)
+	b.inheritIndex(object, start, nameChange{name, object.Len()})
 }
 
 // endUntrustedObject is like EndObject for an object that may repeat a name.

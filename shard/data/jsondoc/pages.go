@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"hash/maphash"
 	"iter"
+	"slices"
 
 	"github.com/tidwall/btree"
-
 	"github.com/troupedb/troupe/actors/invariants"
 )
 
@@ -31,7 +31,8 @@ const (
 // value that is larger than a page is replaced by a reference. The children of such a container are in the leaves of a
 // B-tree, whose references count the children and bytes below them.
 //
-// An Editor never changes a stored page. It adds drafts, which Commit stores and DiscardDrafts forgets.
+// An Editor never changes a stored page. It adds drafts or plans an edit in place, which Commit carries out and
+// DiscardDrafts forgets.
 //
 // These invariants hold, except while a copy is being built with Put and Drop:
 //
@@ -45,15 +46,20 @@ type Pages struct {
 	PageBytes int
 	// WillChange, if not nil, is called before the page with the given ID is added, changed or removed.
 	WillChange func(id uint64)
+	// WillSplice, if not nil, is called instead before the bytes removed, at an offset in a page, are replaced with
+	// text.
+	WillSplice func(id uint64, offset int, removed, text []byte)
 
-	stored      btree.Map[uint64, storedPage]
+	stored      btree.Map[uint64, *storedPage]
 	storedBytes int
 	balance     uint64 // the sum of storedPage.balance
 
 	drafts     []page
 	draftBytes int
 
-	filters nameFilters
+	plan *plan // nil unless an edit in place awaits its Commit
+
+	indexes nameIndexes
 }
 
 type storedPage struct {
@@ -77,25 +83,81 @@ func (p *Pages) Root() Value { return Value{data: p.page(rootID), pages: p} }
 // Len returns the number of stored pages.
 func (p *Pages) Len() int { return p.stored.Len() }
 
-// MemBytes estimates the heap memory of the stored pages and their filters.
-func (p *Pages) MemBytes() int { return p.storedBytes + p.filters.bytes }
+// MemBytes estimates the heap memory of the stored pages and their indexes.
+func (p *Pages) MemBytes() int { return p.storedBytes + p.indexes.bytes }
 
 // Get returns a stored page, which the caller must not change.
 func (p *Pages) Get(id uint64) (content []byte, ok bool) {
-	s, ok := p.stored.Get(id)
-	return s.page, ok
+	if s, ok := p.stored.Get(id); ok {
+		return s.page, true
+	}
+	return nil, false
 }
 
 // From yields the stored pages whose IDs are at least first, in the order of their IDs.
 func (p *Pages) From(first uint64) iter.Seq2[uint64, []byte] {
 	return func(yield func(uint64, []byte) bool) {
-		p.stored.Ascend(first, func(id uint64, s storedPage) bool { return yield(id, s.page) })
+		p.stored.Ascend(first, func(id uint64, s *storedPage) bool { return yield(id, s.page) })
 	}
 }
 
 // Put stores a copy of a page from an untrusted source, and reports whether it is valid. Pages may arrive in any order.
-func (p *Pages) Put(id uint64, content []byte) bool {
-	pg, self := page(content), reference(nil)
+func (p *Pages) Put(id uint64, content []byte) bool { return p.putUntrusted(id, bytes.Clone(content)) }
+
+// maxSplicedBytes is the length of the longest page that can be spliced anywhere, which takes time in proportion to it.
+const maxSplicedBytes = 2 * MaxPageBytes
+
+// Splice is like Put, but replaces only the bytes [from, to) of a page. It accepts what WillSplice reports, and the
+// inverse of that.
+func (p *Pages) Splice(id uint64, from, to int, text []byte) bool {
+	s, ok := p.stored.Get(id)
+	if !ok || to > len(s.page) {
+		return false
+	}
+	size := len(s.page) - (to - from) + len(text)
+	if s.page[0] != tagString || from == 0 || to < len(s.page) {
+		return max(len(s.page), size) <= maxSplicedBytes &&
+			p.putUntrusted(id, slices.Concat(s.page[:from], text, s.page[to:]))
+	}
+	if size < 2 || size-1 > MaxBytes {
+		return false
+	}
+	p.splice(id, s, from, to, text)
+	p.balance -= s.balance
+	s.balance = s.summarize().reference(id).hash()
+	p.balance += s.balance
+	return true
+}
+
+// splice replaces the bytes [from, to) of a stored page in place. The caller must update the balance.
+func (p *Pages) splice(id uint64, s *storedPage, from, to int, text []byte) {
+	p.reportSplice(id, from, s.page[from:to], text)
+	p.storedBytes -= cap(s.page)
+	if size := len(s.page) - (to - from) + len(text); size > cap(s.page) && size <= maxSplicedBytes {
+		s.page = slices.Concat(s.page[:from], text, s.page[to:]) // Replace would double the capacity.
+	} else {
+		s.page = slices.Replace(s.page, from, to, text...)
+	}
+	p.storedBytes += cap(s.page)
+}
+
+// reportSplice calls WillSplice without the bytes that stay the same at either end.
+func (p *Pages) reportSplice(id uint64, offset int, removed, text []byte) {
+	isShort := offset+max(len(removed), len(text)) <= maxSplicedBytes // Any other splice must reach the page's end.
+	for len(removed) > 0 && len(text) > 0 && removed[0] == text[0] {
+		offset, removed, text = offset+1, removed[1:], text[1:]
+	}
+	for isShort && len(removed) > 0 && len(text) > 0 && removed[len(removed)-1] == text[len(text)-1] {
+		removed, text = removed[:len(removed)-1], text[:len(text)-1]
+	}
+	if p.WillSplice != nil && len(removed)+len(text) > 0 {
+		p.WillSplice(id, offset, removed, text)
+	}
+}
+
+// putUntrusted is like Put, but takes ownership of pg.
+func (p *Pages) putUntrusted(id uint64, pg page) bool {
+	var self reference
 	if id > maxID || !pg.isValid(id == rootID) {
 		return false
 	}
@@ -106,8 +168,8 @@ func (p *Pages) Put(id uint64, content []byte) bool {
 		}
 		self = s.reference(id)
 	}
-	p.filters = nameFilters{} // It is not known which branches lead to the page.
-	p.set(id, bytes.Clone(pg), self)
+	p.indexes = nameIndexes{} // It is not known which object the page belongs to.
+	p.set(id, pg, self)
 	return true
 }
 
@@ -119,18 +181,20 @@ func (p *Pages) page(id uint64) page {
 	if id&draftFlag != 0 {
 		return p.drafts[id&^draftFlag]
 	}
-	s, _ := p.stored.Get(id)
-	return s.page
+	pg, _ := p.Get(id)
+	return pg
 }
 
 // set stores pg, or removes the page if pg is nil. self is the reference to pg, or nil for the root page.
 func (p *Pages) set(id uint64, pg page, self reference) {
-	p.filters.forget(id)
+	p.indexes.forget(id)
 	old, existed := p.stored.Get(id)
-	if bytes.Equal(old.page, pg) {
+	switch {
+	case !existed && pg == nil, existed && bytes.Equal(old.page, pg):
 		return
-	}
-	if p.WillChange != nil {
+	case existed && pg != nil && max(len(old.page), len(pg)) <= maxSplicedBytes:
+		p.reportSplice(id, 0, old.page, pg)
+	case p.WillChange != nil:
 		p.WillChange(id)
 	}
 	if existed {
@@ -140,7 +204,7 @@ func (p *Pages) set(id uint64, pg page, self reference) {
 		p.stored.Delete(id)
 		return
 	}
-	s := storedPage{page: pg}
+	s := &storedPage{page: pg}
 	if self != nil {
 		s.balance = self.hash()
 	}
@@ -158,11 +222,23 @@ func (p *Pages) addDraft(pg page) reference {
 }
 
 // DiscardDrafts frees the result of an edit that will not be committed.
-func (p *Pages) DiscardDrafts() { p.drafts, p.draftBytes = nil, 0 }
+func (p *Pages) DiscardDrafts() { p.drafts, p.draftBytes, p.indexes.drafts, p.plan = nil, 0, nil, nil }
 
 // Commit replaces the document. document is the result of an Editor for p.Root, or else a packed string or container
 // that has more than p.PageBytes.
 func (p *Pages) Commit(document []byte) {
+	if p.plan != nil {
+		p.plan.carryOut(p)
+	} else {
+		p.commitDrafts(document)
+	}
+	p.DiscardDrafts()
+	if invariants.Enabled && !p.Consistent() {
+		panic("jsondoc: an edit has left the pages inconsistent")
+	}
+}
+
+func (p *Pages) commitDrafts(document []byte) {
 	root := reference(document)
 	if !Root(document).IsPaged() {
 		root = p.draftValue(Root(document))
@@ -178,10 +254,6 @@ func (p *Pages) Commit(document []byte) {
 	p.set(rootID, rootPage, nil)
 	for _, id := range c.unused {
 		p.Drop(id)
-	}
-	p.DiscardDrafts()
-	if invariants.Enabled && !p.Consistent() {
-		panic("jsondoc: an edit has left the pages inconsistent")
 	}
 }
 
@@ -200,6 +272,9 @@ func (c *commit) findKept(draft page) {
 			c.findKept(c.page(r.id()))
 		} else {
 			c.kept[r.id()] = true
+			if r[0] == tagRun { // The page may have been the top of its object until now.
+				c.indexes.forget(r.id())
+			}
 		}
 	}
 }
@@ -208,6 +283,7 @@ func (c *commit) findUnused(stored page) {
 	for r := range stored.references() {
 		if !c.kept[r.id()] {
 			c.unused = append(c.unused, r.id())
+			c.indexes.forget(r.id())
 			c.findUnused(c.page(r.id()))
 		}
 	}
@@ -217,10 +293,13 @@ func (c *commit) findUnused(stored page) {
 func (c *commit) storeDrafts(parent page) {
 	for r := range parent.references() {
 		if r.id()&draftFlag != 0 {
-			draft := c.page(r.id())
+			draft, update := c.page(r.id()), c.indexes.of(r.id())
 			r.setID(c.takeID())
 			c.storeDrafts(draft)
 			c.set(r.id(), draft, r)
+			if r[0] == tagReference {
+				c.indexes.store(r.id(), update)
+			}
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (p *parser) string() {
 		p.pos += len(plain)
 		switch {
 		case p.accept('"'):
-			p.Concat(unescaped, plain)
+			p.concat(unescaped, plain)
 			return
 		case p.accept('\\'):
 			unescaped = utf8.AppendRune(append(unescaped, plain...), p.escape())

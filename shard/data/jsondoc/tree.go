@@ -94,7 +94,7 @@ func (t *treeBuilder) split(body []byte) (pieces []piece) {
 // every element.
 func (t *treeBuilder) settleFormat(pieces []piece) []piece {
 	format := formatOf(t.layout)
-	if !format.isNarrow() {
+	if !format.IsNarrow() {
 		return pieces
 	}
 	for _, p := range pieces {
@@ -179,7 +179,7 @@ func (t *treeBuilder) capacity() int {
 	switch format := formatOf(t.layout); {
 	case t.level > 0:
 		return referenceBytes * min(max(t.PageBytes/referenceBytes, minBranchReferences), maxBranchReferences)
-	case format.isNarrow():
+	case format.IsNarrow():
 		return t.PageBytes / format.width() * floatEntryBytes
 	}
 	return t.PageBytes

@@ -252,3 +252,17 @@ func (v Value) Height() (height int) {
 	}
 	return height + 1
 }
+
+// IsWide reports whether the packed value v is or contains a container with more than n children. An array of floats
+// does not count, because its elements are found without reading the others.
+func (v Value) IsWide(n int) bool {
+	if v.Size() <= n || v.Format() != Mixed {
+		return false
+	}
+	for c := v.Children(); v.Len() <= n && c.Next(); {
+		if len(c.Value.data) > n && c.Value.IsWide(n) {
+			return true
+		}
+	}
+	return v.Len() > n
+}

@@ -93,11 +93,7 @@ func (c *call) insert(u *update, values [][]byte, position func(length int64) in
 		case !fitsIn(array.Depth()+1, height):
 			return errTooDeep
 		}
-		start := document.Begin()
-		document.Children(array, 0, int(at))
-		document.Buf = append(document.Buf, c.input.Buf...)
-		document.Children(array, int(at), array.Len())
-		document.EndArray(start, length, array.Format())
+		document.WithElements(array, int(at), c.input.Buf, len(values))
 		result.Int(int64(length))
 		return nil
 	}, (*call).writeScalar)

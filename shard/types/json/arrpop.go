@@ -58,11 +58,14 @@ func arrpop(c *call) error {
 			document.Value(array)
 			return nil
 		}
-		at, start := clampIndex(index, array.Len()), document.Begin()
-		document.Children(array, 0, at)
-		document.Children(array, at+1, array.Len())
-		document.EndArray(start, array.Len()-1, array.Format())
-		result.Children(array, at, at+1)
+		at, popped := clampIndex(index, array.Len()), array.Children()
+		popped.Skip(at)
+		popped.Next()
+		if err := c.charge(popped.Value.Size()); err != nil {
+			return err
+		}
+		document.WithoutElement(array, at)
+		result.Value(popped.Value)
 		return nil
 	}, func(c *call, v jsondoc.Value) { c.writeAs(format, v) })
 }

@@ -44,9 +44,16 @@ func arrtrim(c *call) error {
 		if array.Len() == 0 || start >= int64(array.Len()) || from > to {
 			to = from
 		}
-		begin := document.Begin()
-		document.Children(array, from, to)
-		document.EndArray(begin, to-from, array.Format())
+		switch dropsOne := to-from == array.Len()-1; { // That is usual for a capped list, and can be done in place.
+		case dropsOne && from == 0:
+			document.WithoutElement(array, to)
+		case dropsOne:
+			document.WithoutElement(array, 0)
+		default:
+			begin := document.Begin()
+			document.Children(array, from, to)
+			document.EndArray(begin, to-from, array.Format())
+		}
 		result.Int(int64(to - from))
 		return nil
 	}, (*call).writeScalar)

@@ -39,10 +39,11 @@ const (
 // call is one execution of a command. Its buffers are reused by later calls.
 type call struct {
 	*engine.Ctx
-	ref   data.Ref       // the key's record, or 0 if it does not exist
-	root  jsondoc.Value  // the document, until it is stored
-	size  int            // of the document before the command, in bytes
-	paged *pagedDocument // nil unless the document is paged
+	ref      data.Ref       // the key's record, or 0 if it does not exist
+	root     jsondoc.Value  // the document, until it is stored
+	size     int            // of the document before the command, in bytes
+	paged    *pagedDocument // nil unless the document is paged
+	isEdited bool           // The editor has changed a part of the document.
 
 	path      jsonpath.Path
 	pathErr   error // is reported only once the path is needed, because a missing key takes precedence
@@ -129,9 +130,9 @@ func (c *call) open(pathIndex int) error {
 func (c *call) unload() {
 	if c.paged != nil {
 		c.paged.pages.DiscardDrafts()
-		c.paged.charge() // Even a read can add filters.
+		c.paged.charge() // Even a read can add indexes.
 	}
-	c.ref, c.root, c.size, c.paged = 0, jsondoc.Value{}, 0, nil
+	c.ref, c.root, c.size, c.paged, c.isEdited = 0, jsondoc.Value{}, 0, nil, false
 }
 
 // load looks up the key, which need not exist.
@@ -254,7 +255,7 @@ func (c *call) store(document []byte, event string) {
 	switch {
 	case jsondoc.Root(document).IsPaged():
 		c.paged.pages.Commit(document)
-	case len(document) > c.Cfg.JSONMaxPacked:
+	case needsPages(c.Cfg, document, c.isEdited):
 		c.KS.PutObject(&c.Key, c.ref, divide(c.KS, c.Cfg, document), c.expiry())
 	case c.ref == 0 || c.paged != nil:
 		c.KS.PutPacked(&c.Key, c.ref, Kind, document, c.expiry())

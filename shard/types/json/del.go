@@ -47,12 +47,9 @@ func del(c *call) error {
 		c.Out.Int(0)
 		return nil
 	}
-	if err := c.charge(c.size); err != nil {
-		return err
-	}
 	matches, err := c.matches()
 	if matches = jsondoc.Outermost(matches); err == nil && len(matches) > 0 && !c.isRoot() {
-		err = c.editor.Delete(c.root, matches)
+		err = c.runEditor(matches, nil)
 	}
 	switch {
 	case err != nil:

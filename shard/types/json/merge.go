@@ -55,5 +55,27 @@ func (c *call) documentAfterMerge() (document []byte, err error) {
 	if err := c.spend((len(matches) - 1) * patch.Size()); err != nil {
 		return nil, err
 	}
+	if len(matches) == 1 {
+		matches[0], patch = narrowMerge(matches[0], patch)
+	}
+	if err := c.charge(matches[0].Size()); err != nil {
+		return nil, err
+	}
 	return c.replace(matches, patch, func(b *jsondoc.Builder, target jsondoc.Value) { b.Merge(target, patch) })
+}
+
+// narrowMerge descends into a paged target while the patch changes only one existing member, because that member can
+// often be changed in place.
+func narrowMerge(target, patch jsondoc.Value) (_, _ jsondoc.Value) {
+	work := quickWork
+	for target.IsPaged() && target.Kind() == jsondoc.Object && patch.Kind() == jsondoc.Object && patch.Len() == 1 {
+		only := patch.Children()
+		only.Next()
+		member, found := target.Member(only.Name, &work)
+		if !found || only.Value.Kind() == jsondoc.Null {
+			break
+		}
+		target, patch = member, only.Value
+	}
+	return target, patch
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// pagedDocument is a document that has grown beyond json-max-packed-bytes. Each page is a part, whose name is the
+// pagedDocument is a document that is divided into pages; see needsPages. Each page is a part, whose name is the
 // page's ID in big-endian order.
 type pagedDocument struct {
 	keyspace.Link
@@ -20,14 +20,32 @@ type pagedDocument struct {
 }
 
 var (
-	_ keyspace.OrderedObject    = (*pagedDocument)(nil)
+	_ keyspace.SplicedObject    = (*pagedDocument)(nil)
 	_ keyspace.ConsistentObject = (*pagedDocument)(nil)
 )
 
 func newPagedDocument(ks *keyspace.Keyspace) *pagedDocument {
 	d := &pagedDocument{ks: ks}
 	d.pages.WillChange = func(id uint64) { ks.WillSetPart(d, d.partName(id)) }
+	d.pages.WillSplice = func(id uint64, offset int, removed, text []byte) {
+		ks.WillSplicePart(d, d.partName(id), offset, removed, text)
+	}
 	return d
+}
+
+const (
+	// A document of up to 1/alwaysPackedDivisor of json-max-packed-bytes is packed, however it is used.
+	alwaysPackedDivisor = 32
+	// maxPackedChildren is the number of children that a search in a larger packed document may have to pass.
+	maxPackedChildren = 256
+)
+
+// needsPages reports whether a packed document should be divided. The packed form is smaller, and faster to store and
+// to read as a whole, but the time for an edit or a search grows with its size. isEdited means that a command has
+// changed a part of the document.
+func needsPages(cfg *engine.Config, document []byte, isEdited bool) bool {
+	return len(document) > max(cfg.JSONMaxPacked/alwaysPackedDivisor, pageBytes(cfg)) &&
+		(isEdited || len(document) > cfg.JSONMaxPacked || jsondoc.Root(document).IsWide(maxPackedChildren))
 }
 
 // divide returns the paged form of a packed document.
@@ -110,6 +128,13 @@ func (d *pagedDocument) Put(name, val []byte) bool {
 	defer d.charge()
 	id, ok := parsePartName(name)
 	return ok && d.pages.Put(id, val)
+}
+
+// Splice implements keyspace.SplicedObject.
+func (d *pagedDocument) Splice(name []byte, s keyspace.Splice) bool {
+	defer d.charge()
+	id, ok := parsePartName(name)
+	return ok && d.pages.Splice(id, s.From, s.To, s.Text)
 }
 
 // Drop implements keyspace.NamedObject.

@@ -1,6 +1,7 @@
 package json_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -88,6 +89,8 @@ func TestWideContainers(t *testing.T) {
 			{"SET", "$.object[" + name() + "]", value()}, {"GET", "$.object[" + name() + "]"},
 			{"DEL", "$.object[" + g.join(1, 5, ",", name) + "]"}, {"MERGE", "$.object", object(1 << g.IntN(8))},
 			{"STRAPPEND", "$.object[" + name() + "]", `"more"`}, {"ARRAPPEND", "$.mixed", value(), object(20)},
+			{"DEL", "$.object[" + name() + "]"}, {"MERGE", "$", `{"object":` + object(1) + "}"},
+			{"ARRTRIM", array, g.pick("0", "1"), g.pick("-1", "-2")}, {"DEL", array + "[" + index() + "]"},
 			{"ARRINSERT", "$.mixed", index(), value()}, {"ARRINSERT", "$.floats", index(), "0.25"},
 			{"ARRPOP", array, index()}, {"ARRTRIM", array, fmt.Sprint(g.IntN(20)), fmt.Sprint(-1 - g.IntN(20))},
 			{"DEL", array + "[" + index() + ":" + index() + ":7]"}, {"GET", array + "[" + index() + "::11]"},
@@ -103,12 +106,13 @@ func TestWideContainers(t *testing.T) {
 			object(400), g.join(200, 400, ",", value), strings.Repeat("0.7,", 300)), "FPHA", g.pick("FP16", "FP64"))
 		for range 100 {
 			both.paged.Journal = &keyspace.Journal{}
-			for range g.IntN(3) {
+			for range g.IntN(12) - 9 { // A rollback discards the indexes, which must also last through many edits.
 				raw(both.paged, command()...)
 			}
 			both.paged.Engine.KS.Rollback(both.paged.Journal)
 			both.paged.Journal = nil
 			both.do(command()...)
+			both.do("JSON.GET", "k", "$.object["+g.join(40, 40, ",", name)+"]")
 		}
 		if err := restore(t, both.paged, rdb.AppendFooter(dump(both.paged))); err != nil {
 			t.Fatal(err)
@@ -135,12 +139,17 @@ func users(n int) string {
 func TestSmallChangeToPagedDocumentLogsLittle(t *testing.T) {
 	h := enginetest.New(t, json.Commands)
 	h.DoArgs("JSON.SET", "k", "$", users(30_000)) // 10 MB
+	h.DoArgs("JSON.SET", "k", "$.text", `"`+strings.Repeat("x", 1<<20)+`"`)
+	h.DoArgs("JSON.SET", "short", "$", `"`+strings.Repeat("x", 5000)+`"`)
+	h.DoArgs("JSON.STRAPPEND", "short", "$", `"x"`) // The first edit divides the document.
 	recorder := keyspace.NewRecorder(h.Engine.KS)
 	for _, c := range []struct {
 		command string
 		limit   int
 	}{
-		{"JSON.NUMINCRBY k $.list[20000].visits 1", 1100},
+		{"JSON.NUMINCRBY k $.list[20000].visits 1", 40},
+		{`JSON.STRAPPEND k $.text "word"`, 90},
+		{`JSON.STRAPPEND short $ "word"`, 90},
 		{"JSON.NUMINCRBY k $.byName.u777.visits 1000000", 2048},
 		{"JSON.ARRAPPEND k $.list 1", 4096},
 		{"JSON.ARRINSERT k $.list 15000 1", 4096},
@@ -152,9 +161,59 @@ func TestSmallChangeToPagedDocumentLogsLittle(t *testing.T) {
 	} {
 		recorder.Drain()
 		got := raw(h, strings.Fields(c.command)...)
-		if logged := len(recorder.Drain()); logged < 100 || logged > c.limit {
+		if logged := len(recorder.Drain()); logged < 20 || logged > c.limit {
 			t.Errorf("%s replied %q and logged %d bytes, want at most %d", c.command, got, logged, c.limit)
 		}
+	}
+}
+
+// TestSmallChangeIsMadeInPlace counts allocations, of which drafting pages or building an index needs dozens.
+func TestSmallChangeIsMadeInPlace(t *testing.T) {
+	h := enginetest.New(t, json.Commands)
+	h.DoArgs("JSON.SET", "k", "$", users(1000))
+	for _, commands := range [][]string{
+		{"JSON.NUMINCRBY k $.byName.u777.visits 1000"}, {`JSON.MERGE k $ {"byName":{"u9":{"id":1}}}`},
+		{"JSON.SET k $.byName.new 1", "JSON.DEL k $.byName.new"}, {"JSON.ARRAPPEND k $.list 1", "JSON.ARRPOP k $.list"},
+		{"JSON.ARRINSERT k $.list 0 1", "JSON.ARRTRIM k $.list 1 -1"},
+	} {
+		var requests [][][]byte
+		for _, command := range commands {
+			requests = append(requests, bytes.Fields([]byte(command)))
+		}
+		allocations := testing.AllocsPerRun(50, func() {
+			for _, args := range requests {
+				h.Raw(args)
+			}
+		})
+		if int(allocations) > 8*len(commands) {
+			t.Errorf("%q made %v allocations", commands, allocations)
+		}
+	}
+}
+
+// TestScanDuringSplices copies a document in pieces while edits, some of which are rolled back, change its pages.
+func TestScanDuringSplices(t *testing.T) {
+	g, h, copied := newGenerator(7), enginetest.New(t, json.Commands), enginetest.New(t, json.Commands)
+	h.DoArgs("JSON.SET", "k", "$", users(500))
+	scan, imp := keyspace.NewSnapshotScan(h.Engine.KS, nil), keyspace.NewImport(copied.Engine.KS, makers)
+	for hasMore := true; hasMore; {
+		for range 8 {
+			h.Journal = &keyspace.Journal{}
+			name := fmt.Sprintf("$.list[%d].name", 50*g.IntN(9))
+			raw(h, "JSON.STRAPPEND", "k", name, `"`+strings.Repeat("x", 300)+`"`)
+			raw(h, "JSON.DEL", "k", fmt.Sprint("$.byName.u", g.IntN(500)))
+			if g.IntN(3) == 0 {
+				h.Engine.KS.Rollback(h.Journal)
+			}
+		}
+		var ops []byte
+		ops, hasMore = scan.Next(1000, false)
+		if err := imp.Apply(ops); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if raw(copied, "JSON.GET", "k") != raw(h, "JSON.GET", "k") {
+		t.Error("the copy differs")
 	}
 }
 

@@ -63,7 +63,7 @@ func readRDB(d *codec.Decoder) {
 	case d.Length() != codec.ModuleEnd:
 		d.Fail("unexpected items after a JSON document")
 	case !d.Charge(len(document), len(document)):
-	case len(document) <= d.Config.JSONMaxPacked:
+	case !needsPages(d.Config, document, false):
 		d.Ops = d.AppendPacked(d.Ops, Kind, document)
 	default:
 		pages := jsondoc.Pages{PageBytes: pageBytes(d.Config)}

@@ -51,7 +51,7 @@ func strappend(c *call) error {
 		case suffix.Kind() != jsondoc.String:
 			return errExpected("string")
 		}
-		document.Concat(v.Text(), suffix.Text())
+		document.Concat(v, suffix.Text())
 		result.Int(int64(len(v.Text()) + len(suffix.Text())))
 		return nil
 	}, (*call).writeScalar)

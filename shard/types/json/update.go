@@ -80,19 +80,33 @@ func (c *call) apply(u *update, single bool, f change) (last int, err error) {
 	return last, err
 }
 
-// edit builds the changed document in c.editor.Buf. It is charged with the whole document, because an edit can free or
-// convert most of it. A path can also multiply a value, so what is written beyond the document and the arguments needs
-// free memory and counts as work.
-func (c *call) edit(targets []jsondoc.Value, f jsondoc.Change) error {
-	if err := c.charge(c.size); err != nil {
+// runEditor calls Editor.Apply. That is charged with the whole document, because an edit can free or convert most of
+// it, unless the edit turns out to be in place. Finding that out is quick if a paged document has one target.
+func (c *call) runEditor(targets []jsondoc.Value, f jsondoc.Change) error {
+	if c.paged == nil || len(targets) > 1 || targets[0].Format().IsNarrow() {
+		if err := c.charge(c.size); err != nil {
+			return err
+		}
+	}
+	c.isEdited = true
+	if err := c.editor.Apply(c.root, targets, f); err != nil {
 		return err
 	}
+	if copied, ok := c.editor.InPlace(); ok {
+		return c.charge(copied)
+	}
+	return c.charge(c.size)
+}
+
+// edit builds the changed document in c.editor.Buf. A path can also multiply a value, so what is written beyond the
+// document and the arguments needs free memory and counts as work.
+func (c *call) edit(targets []jsondoc.Value, f jsondoc.Change) error {
 	if err := c.spend(editWork * len(targets)); err != nil {
 		return err
 	}
 	const copiedPerWork = 4 * bytesPerWork
 	spent, reserved := 0, len(c.input.Buf)
-	return c.editor.Apply(c.root, targets, func(document *jsondoc.Builder, i int, v jsondoc.Value) error {
+	return c.runEditor(targets, func(document *jsondoc.Builder, i int, v jsondoc.Value) error {
 		if err := f(document, i, v); err != nil {
 			return err
 		}
