@@ -48,13 +48,14 @@ func TestLimitsUndoTheWholeCall(t *testing.T) {
 		"pcall(string.rep, s, 280)":                                         "a script may use 64 MiB",
 		"call('SADD', k, 1) call('SSCAN', k, 0, 'MATCH', '*?' .. s .. '?')": "pattern is too complex",
 
-		"call('CF.RESERVE', k, 1e9)":                                 "the filter would exceed",
+		"call('CF.RESERVE', k, 1e9)":                                 memory,
+		"call('BF.RESERVE', k, 1e-300, 1e9)":                         "the filter would exceed",
 		"call('CMS.INITBYDIM', k, 1e9, 1)":                           "Insufficient memory",
 		"call('TOPK.RESERVE', k, 131073)":                            "k must be at most",
 		"call('VADD', k, 'REDUCE', 5e3, 'FP32', s:sub(1, 2e4), 'a')": "REDUCE exceeds",
 
 		"call('VADD', k, 'FP32', 'aaaa', 1) call('VSIM', k, 'ELE', 1, 'FILTER', s, 'FILTER', s)":      "too complex",
-		"call('CF.RESERVE', k, 1e5, 'EXPANSION', 32768) call('CF.INSERT', k, 'ITEMS', 1, 1, 1, 1, 1)": "would exceed",
+		"call('CF.RESERVE', k, 1e5, 'EXPANSION', 32768) call('CF.INSERT', k, 'ITEMS', 1, 1, 1, 1, 1)": memory,
 	} {
 		for i, k := range []string{key, remote} {
 			script := "local call, k, s = redis.pcall, '" + k + "k', ('a'):rep(1e6) call('DECR', KEYS[1]) " + body

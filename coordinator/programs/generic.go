@@ -196,26 +196,15 @@ func renameKey(t *saga.Tx, nx bool) {
 		return
 	}
 	if t.ShardOf(src) == t.ShardOf(dst) {
-		args := t.Args
-		if nx {
-			args = append(args[:3:3], []byte("NX"))
-		}
-		steps := t.Steps(2)
-		steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1}
-		steps[1] = saga.Step{Cmd: t.Find("~rename"), Args: args, Key: 1}
-		// The first step only adds the new name to the saga. It is needed for a nested call, because a script might not
-		// have declared that key.
-		if !t.Nested {
-			steps = steps[1:]
-		}
-		t.Do(steps)
-		v, _ := reply.Parse(steps[len(steps)-1].Reply)
+		v := renameInShard(t, nx)
 		if v.IsError() {
 			t.Out.Error(reply.Error(v.Bulk))
 			return
 		}
-		writeReply(v.Int == 1)
-		return
+		if v.Int != generic.RenameInChunks {
+			writeReply(v.Int == 1)
+			return
+		}
 	}
 	value, destExists := readCopySource(t, src, t.DB, dst, nx)
 	if !value.exists {
@@ -238,6 +227,25 @@ func renameKey(t *saga.Tx, nx bool) {
 		{Cmd: t.Find("~put"), Args: [][]byte{nil, dst, value.image, []byte("rename_to")}, Key: 1},
 	})
 	writeReply(true)
+}
+
+// renameInShard runs ~rename for two keys of one shard, and returns its reply.
+func renameInShard(t *saga.Tx, nx bool) reply.Value {
+	args, dst := t.Args, t.Args[2]
+	if nx {
+		args = append(args[:3:3], []byte("NX"))
+	}
+	steps := t.Steps(2)
+	steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find("~rename"), Args: args, Key: 1}
+	// The first step only adds the new name to the saga. It is needed for a nested call, because a script might not
+	// have declared that key.
+	if !t.Nested {
+		steps = steps[1:]
+	}
+	t.Do(steps)
+	v, _ := reply.Parse(steps[len(steps)-1].Reply)
+	return v
 }
 
 // keyExists reports whether a key exists, without counting the check as an access.

@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/types/vectorset"
 )
@@ -307,4 +308,24 @@ func TestWaitsForMemory(t *testing.T) {
 	f.standby.Expect("GET mark", `"1"`)
 	f.standby.Expect("CONFIG SET maxmemory 0", "+OK")
 	f.catchUp()
+}
+
+// TestRenameOfLargeFilter covers the chunks in which a large filter moves to another slot while backups are on.
+func TestRenameOfLargeFilter(t *testing.T) {
+	f := newStandbyFixture(t)
+	if err := f.sourceNode.Archiver.TakePoint(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	f.source.Expect("CF.INSERT a CAPACITY 8388608 ITEMS x", "[:1]")
+	neighbor := 0
+	for slot.Of([]byte(strconv.Itoa(neighbor))) != slot.Of([]byte("a"))^1 {
+		neighbor++
+	}
+	f.source.Expect(fmt.Sprint("RENAME a ", neighbor), "+OK")
+	if err := f.sourceNode.Archiver.TakePoint(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	f.start()
+	f.standby.Expect(fmt.Sprint("CF.COUNT ", neighbor, " x"), ":1")
+	f.standby.Expect("EXISTS a", ":0")
 }

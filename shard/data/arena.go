@@ -67,6 +67,7 @@ type Arena struct {
 	largeFree []uint32
 	// largeIndexBytes is the number of bytes currently charged for large and largeFree.
 	largeIndexBytes int64
+	huge            []Ref // see HugeRecords
 
 	draining    bool   // some pages may be draining; see Drain
 	repackRound uint32 // the last round that Repack has begun

@@ -2,6 +2,7 @@ package data
 
 import (
 	"math/bits"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"unsafe"
@@ -19,6 +20,11 @@ const (
 	// extentRegion is the number of bytes mapped at a time for extents. A mapped page uses no physical memory until it
 	// is written to.
 	extentRegion = 64 << 20
+	// extentStep is the number of bytes that are moved or discarded at a time, because the kernel locks the address
+	// space meanwhile.
+	extentStep = 8 << 20
+	// maxInlineDiscard is the size of the largest extent that its last user discards itself, at about 10 GB a second.
+	maxInlineDiscard = 256 << 20
 	// maxIdleExtents is the number of bytes of physical memory that unused extents may retain.
 	maxIdleExtents = 64 << 20
 )
@@ -116,13 +122,25 @@ func ClearValue(b []byte) {
 // MoveTo copies part, a subslice of the extent, to dst. If the caller holds the only reference, part's memory is
 // released as the copy proceeds, so that a huge value never exists twice. The caller must not read part afterwards.
 func (e *Extent) MoveTo(dst, part []byte) {
-	const step = 8 << 20
+	const step = extentStep
 	for e.refs.Load() == 1 && min(len(dst), len(part)) > step {
 		bulk.Copy(dst, part[:step])
 		ClearValue(part[:step])
 		dst, part = dst[step:], part[step:]
 	}
 	bulk.Copy(dst, part)
+}
+
+// moveToExtent is like MoveTo for a dst at the start of another extent. If it can, it moves pages instead of bytes,
+// which takes milliseconds for each gigabyte. That divides the kernel's mappings only at multiples of extentStep from
+// the start of an extent, so no later step spans two of them.
+func (e *Extent) moveToExtent(dst, part []byte) {
+	if e.refs.Load() == 1 && unsafe.SliceData(part) == unsafe.SliceData(e.buf) {
+		for min(len(dst), len(part)) >= extentStep && movePages(dst[:extentStep], part[:extentStep]) {
+			dst, part = dst[extentStep:], part[extentStep:]
+		}
+	}
+	e.MoveTo(dst, part)
 }
 
 // extents is the process-wide pool that provides the memory of all extents.
@@ -194,12 +212,18 @@ func (p *extentPool) put(buf []byte) {
 		return
 	}
 	p.mu.Unlock()
+	if n > maxInlineDiscard {
+		go p.discardToCold(s, buf)
+		return
+	}
 	p.discardToCold(s, buf)
 }
 
 // discardToCold discards the physical memory of buf, which must not be in any list, and adds it to the cold list.
 func (p *extentPool) discardToCold(s *extentClass, buf []byte) {
-	discard(buf)
+	for part := range slices.Chunk(buf, extentStep) {
+		discard(part)
+	}
 	p.mu.Lock()
 	s.cold = append(s.cold, buf)
 	p.mu.Unlock()

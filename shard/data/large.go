@@ -30,11 +30,22 @@ func (l *largeRecord) bytes() int64 {
 }
 
 // account adds a record's memory to the arena's counters, or subtracts it if sign is -1.
-func (a *Arena) account(l *largeRecord, sign int64) {
-	n := sign * l.bytes()
+func (a *Arena) account(r Ref, sign int64) {
+	n := sign * a.largeAt(r).bytes()
 	a.used += n
 	a.largeUsed += n
+	if n >= HugeRecordBytes {
+		a.huge = append(a.huge, r)
+	} else if -n >= HugeRecordBytes {
+		a.huge = slices.DeleteFunc(a.huge, func(other Ref) bool { return other == r })
+	}
 }
+
+// HugeRecordBytes is the size from which one record can outweigh the rest of its shard.
+const HugeRecordBytes = 64 << 20
+
+// HugeRecords returns the records of at least HugeRecordBytes. The result is valid until the arena changes.
+func (a *Arena) HugeRecords() []Ref { return a.huge }
 
 // chargeLargeIndex updates the memory charged for the slices that track large records.
 func (a *Arena) chargeLargeIndex() {
@@ -46,16 +57,17 @@ func (a *Arena) chargeLargeIndex() {
 func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
 	l := largeRecord{head: uint32(tag), expiry: expiry, key: bytes.Clone(key)}
 	a.allocValue(&l, vlen, vlen)
-	a.account(&l, 1)
+	i := uint32(len(a.large))
 	if k := len(a.largeFree); k > 0 {
-		i := a.largeFree[k-1]
+		i = a.largeFree[k-1]
 		a.largeFree = a.largeFree[:k-1]
 		a.large[i] = l
-		return largeBit | Ref(i)
+	} else {
+		a.large = append(a.large, l)
+		a.chargeLargeIndex()
 	}
-	a.large = append(a.large, l)
-	a.chargeLargeIndex()
-	return largeBit | Ref(len(a.large)-1)
+	a.account(largeBit|Ref(i), 1)
+	return largeBit | Ref(i)
 }
 
 // allocValue allocates a record's value with length vlen and at least the given capacity.
@@ -74,7 +86,7 @@ func (a *Arena) allocValue(l *largeRecord, vlen, capacity int) {
 
 func (a *Arena) freeLarge(r Ref) {
 	l := a.largeAt(r)
-	a.account(l, -1)
+	a.account(r, -1)
 	if l.extent != nil {
 		a.resources.dropExtent(l.extent)
 	}
@@ -108,18 +120,19 @@ func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 	if l.expiry != 0 {
 		smallSize += expiryBytes
 	}
-	if smallSize <= maxBlock || vlen <= len(l.val) && vlen < cap(l.val)/maxCapacityFactor {
+	isOversized := vlen <= len(l.val) && vlen < cap(l.val)/maxCapacityFactor
+	if smallSize <= maxBlock || isOversized && vlen < extentStep {
 		return a.Move(r, vlen, l.expiry)
 	}
-	a.account(l, -1)
-	if capacity := vlen; capacity > cap(l.val) || a.Shared(r) {
+	a.account(r, -1)
+	if capacity := vlen; capacity > cap(l.val) || isOversized || a.Shared(r) {
 		if capacity > cap(l.val) {
 			capacity += capacity / 4
 		}
 		a.reallocValue(l, vlen, capacity)
 	}
 	l.val = l.val[:vlen]
-	a.account(l, 1)
+	a.account(r, 1)
 	return r
 }
 
@@ -131,7 +144,7 @@ func (a *Arena) reallocValue(l *largeRecord, vlen, capacity int) {
 		bulk.Copy(l.val, old.val)
 		return
 	}
-	old.extent.MoveTo(l.val, old.val)
+	old.extent.moveToExtent(l.val, old.val)
 	a.resources.dropExtent(old.extent)
 }
 
@@ -201,12 +214,12 @@ func (a *Arena) setExtent(r Ref, e *Extent, val []byte) Ref {
 		a.Free(small)
 	}
 	l := a.largeAt(r)
-	a.account(l, -1)
+	a.account(r, -1)
 	if l.extent != nil {
 		a.resources.dropExtent(l.extent)
 	}
 	l.extent, l.val = e, val
 	a.resources.addExtent(e)
-	a.account(l, 1)
+	a.account(r, 1)
 	return r
 }

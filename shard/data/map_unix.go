@@ -12,7 +12,7 @@ import (
 // mapMemory maps n zeroed bytes outside the Go heap, aligned to blockBytes. The memory is never unmapped, only
 // discarded.
 func mapMemory(n int) []byte {
-	b, err := unix.Mmap(-1, 0, n+blockBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	b, err := unix.Mmap(-1, 0, n+blockBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE|mapFlags)
 	if err != nil {
 		// Running out of memory is fatal, as it is for the Go heap.
 		panic(fmt.Sprintf("data: mapping %d bytes: %v", n, err))

@@ -41,9 +41,9 @@ func (a *Arena) SetShared(r Ref, v SharedValue, n int) Ref {
 // record must not have changed in any other way since then.
 func (a *Arena) ExtendShared(r Ref, n int) {
 	l := a.largeAt(r)
-	a.account(l, -1)
+	a.account(r, -1)
 	l.val = l.val[:n]
-	a.account(l, 1)
+	a.account(r, 1)
 }
 
 // Pin passes a SharedValue between a transaction's program and the shards of the same process. A step names the Pin by

@@ -4,10 +4,11 @@ import (
 	"encoding/binary"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 // MaxByteValue is the largest length of a byte value.
-const MaxByteValue = maxText
+const MaxByteValue = 64 << 30
 
 // ByteValue gives access to a byte value: a value of a kind other than String that is one byte string and is edited in
 // place, such as a Bloom filter. The journal and the observers receive only the edited ranges and the changes in
@@ -38,6 +39,7 @@ func (ks *Keyspace) ByteValue(k *Key, r data.Ref) ByteValue {
 func (ks *Keyspace) PutByteValue(k *Key, r data.Ref, kind Kind, n int, expiry int64) ByteValue {
 	v := ks.ByteValue(k, ks.put(k, r, tag(kind, Edited), n, otherKinds, expiry))
 	data.ClearValue(v.val)
+	ks.notifyResized(k, 0) // This spares a Recorder from reading the zeros; see keyChanges.isZeroed.
 	return v
 }
 
@@ -99,11 +101,11 @@ func (v *ByteValue) addUndo(kind undoKind, offset int, saved []byte) {
 	}
 	if len(saved) >= largeUndo {
 		j.savedBytes += len(k.Name) + len(saved)
-		separate := &Journal{}
-		ks.AddUndo(func() { ks.restoreBytes(&separate.undo[0], separate) })
-		j = separate
+		key, copied := k.clone(), bulk.Append(nil, saved)
+		ks.AddUndo(func() { ks.restoreRange(&key, kind, offset, copied) })
+		return
 	}
-	j.add(undoEntry{kind: kind, hash: k.Hash, slot: k.Slot, db: k.DB, clock: uint32(offset)}, k.Name, saved)
+	j.add(undoEntry{kind: kind, hash: k.Hash, slot: k.Slot, db: k.DB, expiry: int64(offset)}, k.Name, saved)
 }
 
 // JournaledBytes returns the Size of the current journal, or 0 if there is none.
@@ -117,27 +119,34 @@ func (ks *Keyspace) JournaledBytes() int {
 // restoreBytes applies an entry that addUndo has made.
 func (ks *Keyspace) restoreBytes(u *undoEntry, j *Journal) {
 	name, saved := j.nameAndValue(u)
-	k := &Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}
-	v, from, to := ks.ByteValue(k, ks.lookup(k)), int(u.clock), int(u.clock)+len(saved)
-	if u.kind == undoResize {
+	ks.restoreRange(&Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}, u.kind, int(u.expiry), saved)
+}
+
+func (ks *Keyspace) restoreRange(k *Key, kind undoKind, from int, saved []byte) {
+	v, to := ks.ByteValue(k, ks.lookup(k)), from+len(saved)
+	if kind == undoResize {
 		v.Resize(to)
 	}
-	copy(v.Edit(from, to), saved)
+	bulk.Copy(v.Edit(from, to), saved)
 }
 
 // zeroBlockBytes is the unit in which putSparse leaves out zeros.
 const zeroBlockBytes = 64
 
-// putSparse is like put for a byte value or an edited string. It leaves out the zeros, of which a new value mostly
-// consists. No part but the last is shorter than the key, because applying a part can copy the key.
-func (w *writer) putSparse(k *Key, ref data.Ref) {
-	val := w.ks.Arena.Val(ref)
+// putSparse is like put for a byte value or an edited string that has only zeros outside the given sorted ranges. It
+// also leaves out the zeros within them. No part but the last is shorter than the key, because applying a part can copy
+// the key.
+func (w *writer) putSparse(k *Key, ref data.Ref, ranges byteRanges) {
+	val, written := w.ks.Arena.Val(ref), 0
 	w.open(k, ref, 1)
 	w.resize(len(val))
-	for from := skipBlocks(val, 0, true); from < len(val); {
-		to := skipBlocks(val, min(from+len(k.Name), len(val)), false)
-		w.ops = AppendBytes(w.ops, from, val[from:to])
-		from = skipBlocks(val, to, true)
+	for _, s := range ranges {
+		head := val[:min(s.to, len(val))]
+		for from := skipBlocks(head, max(s.from, written), true); from < len(head); {
+			written = skipBlocks(head, min(from+len(k.Name), len(val)), false)
+			w.ops = AppendBytes(w.ops, from, val[from:written])
+			from = skipBlocks(head, written, true)
+		}
 	}
 }
 

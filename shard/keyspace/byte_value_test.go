@@ -5,8 +5,10 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
+	"strconv"
 	"testing"
 
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -166,5 +168,22 @@ func TestLargeEditsAreJournaledSeparately(t *testing.T) {
 	ks.Rollback(&j)
 	if !bytes.Equal(ks.Arena.Val(ks.lookup(k)), make([]byte, largeUndo)) || ks.JournaledBytes() != 0 {
 		t.Error("the rollback is incomplete")
+	}
+}
+
+// TestHugeValuePreventsSplit checks that a shard is not split again and again because of one value.
+func TestHugeValuePreventsSplit(t *testing.T) {
+	ks, k := keyspaceAndKey(t)
+	for i := range 20 * maxSizeSamples {
+		var other Key
+		ks.Key(&other, 0, []byte(strconv.Itoa(i)))
+		ks.PutByteValue(&other, 0, bytesKind, 1, 0)
+	}
+	v := ks.PutByteValue(k, 0, bytesKind, 1, 0)
+	for _, size := range []int{data.HugeRecordBytes, 1} {
+		v.Resize(size)
+		if p := ks.SplitPointByBytes(rand.Uint64); p.Dominated() != (size > 1) {
+			t.Errorf("with a value of %d bytes: %+v", size, p)
+		}
 	}
 }

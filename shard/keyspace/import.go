@@ -370,6 +370,7 @@ func (imp *Import) putByteValue(k *Key, a attributes, content []byte) data.Ref {
 		return 0
 	}
 	v := imp.ks.PutByteValue(k, imp.ks.lookup(k), a.kind, len(content), a.expiry)
+	imp.ks.notifyBytes(k, 0, len(content))
 	bulk.Copy(v.val, content)
 	imp.noteBytes(v.ref)
 	return v.ref

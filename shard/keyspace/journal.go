@@ -34,7 +34,7 @@ type undoEntry struct {
 	offset  int // offset of the name in Journal.bytes; the value follows it
 	nameLen int32
 	valLen  int32
-	clock   uint32 // the access clock, an index into elements or funcs, or an offset in a byte value
+	clock   uint32 // the access clock, or an index into elements or funcs
 	slot    uint16
 	db      uint8
 	tag     byte
@@ -48,7 +48,7 @@ const (
 	undoKey     undoKind = iota // restores a key
 	undoElement                 // restores an element of elements[clock]
 	undoFunc                    // calls funcs[clock]
-	undoBytes                   // restores the part of a byte value that starts at offset clock
+	undoBytes                   // restores the part of a byte value that starts at offset expiry
 	undoResize                  // is like undoBytes, and makes the value end after that part
 	undoSplice                  // restores the bytes [expiry, hash) of a part of elements[clock]
 )

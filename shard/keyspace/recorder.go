@@ -61,6 +61,9 @@ type keyChanges struct {
 	written   bool       // writeKey has already written the changes
 }
 
+// isZeroed reports whether the key has been set to a new value that has only zeros outside of t.ranges.
+func (t *keyChanges) isZeroed() bool { return t.fullValue && t.resized && t.kept == 0 }
+
 // NewRecorder starts recording the changes to ks. The first Drain returns all of the keyspace's current data.
 func NewRecorder(ks *Keyspace) *Recorder {
 	r := NewDetachedRecorder(ks)
@@ -207,7 +210,7 @@ func (r *Recorder) estimatePending() int {
 			continue
 		}
 		r.pendingBytes += partOverheadBytes + t.ranges.bytes()
-		if ref := r.ks.lookup(&t.key); t.fullValue && ref != 0 {
+		if ref := r.ks.lookup(&t.key); t.fullValue && !t.isZeroed() && ref != 0 {
 			r.pendingBytes += int(r.ks.MemBytes(ref))
 		}
 	}
@@ -272,7 +275,10 @@ func (r *Recorder) touch(k *Key) *keyChanges {
 }
 
 // Key implements Observer.
-func (r *Recorder) Key(k *Key) { r.touch(k).fullValue = true }
+func (r *Recorder) Key(k *Key) {
+	t := r.touch(k)
+	t.fullValue, t.resized = true, false
+}
 
 // Packed implements Observer.
 func (r *Recorder) Packed(k *Key, before []byte) {
@@ -405,8 +411,10 @@ func (r *Recorder) write(t *keyChanges) {
 	case ref == 0:
 		r.appendHeader(opDelete, &t.key)
 	case r.postpone != nil && r.postpone(t, ref):
+	case t.isZeroed() && ks.IsByteValue(ref):
+		r.putSparse(&t.key, ref, t.ranges.merged())
 	case t.fullValue && (ks.IsByteValue(ref) || ks.mayBePadded(ref)):
-		r.putSparse(&t.key, ref)
+		r.putSparse(&t.key, ref, byteRanges{{0, MaxByteValue}})
 	case t.fullValue, t.object != nil && ks.Object(ref) != t.object, len(t.ranges) > 0 && ks.IsInt(ref),
 		t.before.to > 0 && !ks.IsPacked(ref):
 		if val := ks.Arena.Val(ref); r.mayBorrow && len(val) >= largeStringBytes && ks.Kind(ref) == String {

@@ -59,13 +59,17 @@ const (
 	// maxInlineCopyBytes is the size up to which a changed value is copied in a single step, which takes about 100 µs.
 	// A larger value is added to cursor.pending instead.
 	maxInlineCopyBytes = 1 << 20
+	// maxInlineRangeBytes replaces it for changes to a small part of a byte value, such as a chunk of BF.LOADCHUNK,
+	// because copying that value again could take minutes.
+	maxInlineRangeBytes = 32 << 20
 	// maxPendingBytes is the estimated size of recorded changes at which CommandDone encodes them as operations.
 	maxPendingBytes = 256 << 10
 	// maxRetries is how many times the scan restarts the copy of a large value that has been replaced. After that, the
 	// value is deferred until the keyspace is frozen, because otherwise the scan might never finish.
 	maxRetries = 4
-	// maxStagedWaits is how many times WaitsForStaged returns true.
-	maxStagedWaits = 3000
+	// maxStagedWaits is how many times WaitsForStaged returns true, plus once for each stagedBytesPerWait.
+	maxStagedWaits     = 3000
+	stagedBytesPerWait = 16 << 10
 )
 
 // NewSnapshotScan starts a scan of ks. locked reports whether a running saga may have changed a key or, if the key is
@@ -199,10 +203,11 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 }
 
 // WaitsForStaged reports whether the caller should sleep for about a millisecond instead of calling Finish, which would
-// have to copy many staged changes in one step. They disappear when their transaction ends. After a few seconds in all,
-// the scan stops waiting for that.
+// have to copy many staged changes in one step. They disappear when their transaction ends. After a few seconds, plus a
+// minute for each gigabyte, the scan stops waiting for that.
 func (s *SnapshotScan) WaitsForStaged() bool {
-	if s.stagedWaits == maxStagedWaits || s.ks.Txns.StagedBytes() <= maxInlineCopyBytes {
+	staged := s.ks.Txns.StagedBytes()
+	if s.stagedWaits >= maxStagedWaits+staged/stagedBytesPerWait || staged <= maxInlineCopyBytes {
 		return false
 	}
 	s.stagedWaits++
@@ -312,7 +317,12 @@ func (s *SnapshotScan) exceeds(size int, r data.Ref) bool {
 
 // postpone makes a key pending if its change is too large to copy in one go, and reports whether it did.
 func (s *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
-	if t.ranges.bytes() <= maxInlineCopyBytes && !(t.fullValue && s.exceeds(maxInlineCopyBytes, r)) {
+	limit, isWhole := maxInlineCopyBytes, t.fullValue
+	if s.ks.IsByteValue(r) {
+		limit = max(limit, min(len(s.ks.Arena.Val(r))/4, maxInlineRangeBytes))
+		isWhole = isWhole && !t.isZeroed()
+	}
+	if t.ranges.bytes() <= limit && !(isWhole && s.exceeds(maxInlineCopyBytes, r)) {
 		return false
 	}
 	if s.inValue(&t.key) {

@@ -73,7 +73,7 @@ func (s *SnapshotScan) readPiece(ref data.Ref, end int) (hasMore bool) {
 		part := val[vc.offset:min(vc.offset+largeValueBytes, len(val))]
 		r.ops = appendText(binary.AppendUvarint(append(r.ops, opBytes), uint64(vc.offset)), part)
 		if vc.offset == 0 && s.ks.IsByteValue(ref) {
-			r.ops = binary.AppendUvarint(append(r.ops, opReserve), uint64(len(val)))
+			r.ops = binary.AppendUvarint(append(r.ops, opReserve), uint64(min(len(val), maxText)))
 		}
 		vc.offset += len(part)
 		hasMore = vc.offset < len(val)

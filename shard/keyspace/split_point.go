@@ -76,6 +76,11 @@ func (ks *Keyspace) SplitPointByBytes(random func() uint64) SplitPoint {
 	}
 	ks.sampleRecords(random, add)
 	// Large values are sampled separately, because a few of them can outweigh all other keys.
+	for _, r := range ks.Arena.HugeRecords() {
+		if len(ks.Arena.Key(r)) < data.MinExtentSize && ks.isKey(r) { // A huge name would take long to hash.
+			add(r, ks.Arena.Bytes(r), 1)
+		}
+	}
 	stride := 1 + len(ks.objects)/maxObjectSamples
 	for start := 0; start < len(ks.objects); start += stride {
 		if i := start + int(random()%uint64(stride)); i < len(ks.objects) && ks.objects[i] != nil {
@@ -90,8 +95,21 @@ func (ks *Keyspace) SplitPointByBytes(random func() uint64) SplitPoint {
 	return p
 }
 
+// isKey reports whether r is the record of a key, as opposed to an element or garbage.
+func (ks *Keyspace) isKey(r data.Ref) bool {
+	for db := range ks.dbs {
+		if ks.dbs[db].keys == 0 {
+			continue
+		}
+		if k := ks.keyOf(db, r); ks.Covers(k.Slot) && ks.lookup(&k) == r {
+			return true
+		}
+	}
+	return false
+}
+
 // sampleRecords calls f for records that are evenly spaced in slot order, with the size of each in bytes and the number
-// of records that it represents.
+// of records that it represents. It skips huge records.
 func (ks *Keyspace) sampleRecords(random func() uint64, f func(r data.Ref, size int64, represents int)) {
 	keys := 0
 	for db := range ks.dbs {
@@ -102,8 +120,9 @@ func (ks *Keyspace) sampleRecords(random func() uint64, f func(r data.Ref, size 
 		for i := range ks.dbs[db].tables {
 			t := &ks.dbs[db].tables[i]
 			for passed += t.Len(); passed >= stride; passed -= stride {
-				r := t.Random(random)
-				f(r, ks.Arena.Bytes(r)+data.TableBytes, stride)
+				if r := t.Random(random); ks.Arena.Bytes(r) < data.HugeRecordBytes {
+					f(r, ks.Arena.Bytes(r)+data.TableBytes, stride)
+				}
 			}
 		}
 	}

@@ -50,7 +50,7 @@ func (o *options) create(c *engine.Ctx, n int) (v keyspace.ByteValue, ok bool) {
 	if c.ExceedsBudget(chain(header[:]).addCost(chainHeaderBytes, int(s.hashes), n)) {
 		return v, false
 	}
-	if v, ok = bytevalue.Create(c, Kind, chainHeaderBytes+s.size(), filter.ErrTooLarge); ok {
+	if v, ok = bytevalue.Create(c, Kind, chainHeaderBytes+s.size(), filter.SizeLimit); ok {
 		copy(v.Edit(0, len(header)), header[:])
 	}
 	return v, ok
@@ -139,7 +139,7 @@ func (e *editor) grow() bool {
 		return false
 	}
 	size := uint64(len(ch)) + s.size()
-	if !bytevalue.Check(e.c, e.initialSize, size, filter.ErrTooLarge) {
+	if !bytevalue.Check(e.c, e.initialSize, size, filter.SizeLimit) {
 		return false
 	}
 	le.PutUint32(e.edit(chainLayers, 4), uint32(ch.layerCount()+1))

@@ -54,7 +54,7 @@ func loadHeaders(c *engine.Ctx, headers []byte) {
 		c.Out.Error(errBadData)
 		return
 	}
-	v, ok := bytevalue.Create(c, Kind, size, filter.ErrTooLarge)
+	v, ok := bytevalue.Create(c, Kind, size, filter.SizeLimit)
 	if !ok {
 		return
 	}

@@ -24,22 +24,27 @@ func writeRDB(w *bytevalue.Writer, val []byte) {
 	}
 }
 
-func readRDB(d *codec.Decoder) (val []byte) {
+func readRDB(d *codec.Decoder) bool {
 	count, layers := d.ModuleNumber(), filter.ReadNumber[uint32](d)
 	flags, expansion := filter.ReadNumber[uint32](d), filter.ReadNumber[uint32](d)
-	val = appendChainHeader(nil, count, layers, flags, expansion)
+	headers, at := appendChainHeader(nil, count, layers, flags, expansion), chainHeaderBytes
+	d.PutBytes(0, headers)
 	for range min(layers, maxLayers) {
 		s := shape{
 			capacity: d.ModuleNumber(), errorRate: d.ModuleDouble(), hashes: filter.ReadNumber[uint32](d),
 			bitsPerItem: d.ModuleDouble(), bits: d.ModuleNumber(), exponent: filter.ReadNumber[uint8](d),
 		}
-		at := len(val)
-		val = bytevalue.Append(d, append(val, make([]byte, layerHeaderBytes)...), d.ModuleText())
-		if d.Err() != nil || uint64(len(val)-at) != s.size() {
-			return nil
+		header := make(layer, layerHeaderBytes)
+		s.writeTo(header)
+		d.PutBytes(at, header)
+		end := d.CopyModuleText(at + layerHeaderBytes)
+		if d.Err() != nil || uint64(end-at) != s.size() {
+			return false
 		}
-		s.writeTo(val[at:])
-		le.PutUint64(val[at+layerCount:], d.ModuleNumber())
+		le.PutUint64(header[layerCount:], d.ModuleNumber())
+		d.PutBytes(at, header) // The count follows the table in the input.
+		headers, at = append(headers, header...), end
 	}
-	return val
+	_, ok := chain(headers).validSize(false)
+	return ok
 }

@@ -15,7 +15,7 @@ const Kind keyspace.Kind = 9
 // Type describes Bloom filters.
 var Type = bytevalue.Descriptor(&bytevalue.Type{
 	Name: "MBbloom--", Version: 4, Module: command.BloomModule, Commands: Commands,
-	Valid: valid, Read: readRDB, Write: writeRDB,
+	Valid: valid, Stream: readRDB, Write: writeRDB,
 })
 
 // Commands lists the commands that this package implements.

@@ -18,20 +18,29 @@ func Open(c *engine.Ctx, kind keyspace.Kind) (v keyspace.ByteValue, ok bool) {
 	return c.KS.ByteValue(&c.Key, r), true
 }
 
-// MaxSize returns the length in bytes to which a command may grow a value. Redis does not apply proto-max-bulk-len to
-// these types, so the writes of an upstream server are exempt from it.
-func MaxSize(c *engine.Ctx) uint64 {
-	if c.Cfg.HasUpstream() {
-		return keyspace.MaxByteValue
-	}
-	return uint64(min(c.Cfg.MaxBulkLen, keyspace.MaxByteValue))
+// Limit is the length in bytes to which a command may grow a value, and the error for exceeding it.
+type Limit struct {
+	Bytes uint64
+	Err   reply.Error
 }
 
-// Check reports whether a value may grow from oldSize to size bytes. If not, it writes an error, which is tooLarge for
-// a size above MaxSize, and OOM for one that is far beyond maxmemory.
-func Check(c *engine.Ctx, oldSize int, size uint64, tooLarge reply.Error) bool {
-	if size > MaxSize(c) {
-		c.Out.Error(tooLarge)
+// MaxBuffered is the largest length of a value that Type.Read builds in memory.
+const MaxBuffered = 1 << 30
+
+// BulkLimit returns the limit for a type that has Type.Read. Redis does not apply proto-max-bulk-len to these types, so
+// the writes of an upstream server are exempt from it.
+func BulkLimit(c *engine.Ctx, err reply.Error) Limit {
+	if c.Cfg.HasUpstream() {
+		return Limit{MaxBuffered, err}
+	}
+	return Limit{uint64(min(c.Cfg.MaxBulkLen, MaxBuffered)), err}
+}
+
+// Check reports whether a value may grow from oldSize to size bytes. If not, it writes the limit's error, or OOM if
+// there is no room.
+func Check(c *engine.Ctx, oldSize int, size uint64, limit Limit) bool {
+	if size > limit.Bytes {
+		c.Out.Error(limit.Err)
 		return false
 	}
 	return c.MayPad(int(size) - oldSize)
@@ -44,8 +53,8 @@ const BytesPerRead = 64
 // Create sets the command's key, which must not exist, to size zeros. It must precede the command's reply and its other
 // changes. If ok is false, the handler must return, because Check has written an error or the command has exceeded its
 // budget.
-func Create(c *engine.Ctx, kind keyspace.Kind, size uint64, tooLarge reply.Error) (v keyspace.ByteValue, ok bool) {
-	if !Check(c, 0, size, tooLarge) || c.ExceedsBudget(int(size/BytesPerRead)) {
+func Create(c *engine.Ctx, kind keyspace.Kind, size uint64, limit Limit) (v keyspace.ByteValue, ok bool) {
+	if !Check(c, 0, size, limit) || c.ExceedsBudget(int(size/BytesPerRead)) {
 		return v, false
 	}
 	return c.KS.PutByteValue(&c.Key, 0, kind, int(size), 0), true

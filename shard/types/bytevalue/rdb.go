@@ -15,21 +15,30 @@ func (t *Type) readRDB(d *codec.Decoder) {
 		d.FailModuleVersion()
 		return
 	}
-	switch val := t.Read(d); {
-	case d.Err() != nil:
-	case len(val) > keyspace.MaxByteValue, !t.Valid(val), d.Length() != codec.ModuleEnd:
+	if !t.readItems(d) || d.Length() != codec.ModuleEnd {
 		d.Fail("invalid value of the type %s", t.Name)
-	case d.Charge(len(val), len(val)):
-		d.PutByteValue(val)
 	}
+}
+
+func (t *Type) readItems(d *codec.Decoder) (valid bool) {
+	d.OpenByteValue()
+	if t.Stream != nil {
+		return t.Stream(d)
+	}
+	val := t.Read(d)
+	if d.Err() != nil || len(val) > MaxBuffered || !t.Valid(val) {
+		return false
+	}
+	d.PutBytes(0, val)
+	return true
 }
 
 // Append appends part to the value that Type.Read is building. If the result would be too large, it fails the read and
 // returns val.
 func Append(d *codec.Decoder, val, part []byte) []byte {
 	size := len(val) + len(part)
-	if size > keyspace.MaxByteValue {
-		d.Fail("the value exceeds the limit of %d bytes", keyspace.MaxByteValue)
+	if size > MaxBuffered {
+		d.Fail("the value exceeds the limit of %d bytes", MaxBuffered)
 	}
 	if !d.CheckFits(size) {
 		return val
@@ -45,16 +54,17 @@ func (t *Type) writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r d
 	return t.writeMoreRDB(e, dst, &codec.Cursor{Text: val}, math.MaxInt)
 }
 
-// writeMoreRDB writes the next piece. The halves of the cursor's position are Writer.done and Writer.offset.
+// writeMoreRDB writes the next piece. The cursor's position combines Writer.done and Writer.offset.
 func (t *Type) writeMoreRDB(e *codec.Encoder, dst []byte, c *codec.Cursor, end int) (out []byte, more bool) {
-	w := Writer{encoder: e, dst: dst, done: int(c.Pos >> 32), offset: int(uint32(c.Pos))}
+	const stride = keyspace.MaxByteValue
+	w := Writer{encoder: e, dst: dst, done: int(c.Pos / stride), offset: int(c.Pos % stride)}
 	// A piece has at least one byte for each item that it skips, because skipping would otherwise take quadratic time.
 	w.end = max(end, len(dst)+w.done+1)
 	t.Write(&w, c.Text)
 	if w.done == w.seen {
 		return append(w.dst, codec.ModuleEnd), false
 	}
-	c.Pos = uint64(w.done)<<32 | uint64(w.offset)
+	c.Pos = uint64(w.done)*stride + uint64(w.offset)
 	return w.dst, true
 }
 

@@ -25,6 +25,9 @@ type Type struct {
 	// Read decodes the items between the module ID and the end marker, and returns the value, which is then passed to
 	// Valid. It must build the value with Append, or call Decoder.CheckFits before it allocates.
 	Read func(d *codec.Decoder) (val []byte)
+	// Stream replaces Read for a type whose values can be too large to build in memory. It writes the value with
+	// Decoder.PutBytes and Decoder.CopyModuleText, and reports whether Valid would accept it.
+	Stream func(d *codec.Decoder) (valid bool)
 	// Write passes all of those items to w. For a large value it is called once for each piece of the output.
 	Write func(w *Writer, val []byte)
 }

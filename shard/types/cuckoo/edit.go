@@ -24,7 +24,7 @@ func create(c *engine.Ctx, cfg *engine.CuckooConfig) (v keyspace.ByteValue, ok b
 		return v, false
 	}
 	buckets := roundUp(cfg.Capacity / cfg.BucketSize)
-	if v, ok = bytevalue.Create(c, Kind, headerBytes+buckets*uint64(cfg.BucketSize), filter.ErrTooLarge); ok {
+	if v, ok = bytevalue.Create(c, Kind, headerBytes+buckets*uint64(cfg.BucketSize), filter.SizeLimit); ok {
 		header := v.Edit(0, headerBytes)
 		le.PutUint64(header[headerBuckets:], buckets)
 		le.PutUint64(header[headerTables:], 1)
@@ -157,7 +157,7 @@ func (ch chain) appendPath(path []int, x entry) (_ []int, found bool) {
 func (e *editor) addInNewTable(x entry) bool {
 	tables := e.chain().tableCount()
 	t := e.chain().table(tables)
-	if !bytevalue.Check(e.c, e.initialSize, uint64(t.end()), filter.ErrTooLarge) ||
+	if !bytevalue.Check(e.c, e.initialSize, uint64(t.end()), filter.SizeLimit) ||
 		e.mayAbandon && e.c.ExceedsBudget(t.end()/bytevalue.BytesPerRead) {
 		return false
 	}

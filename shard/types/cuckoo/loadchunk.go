@@ -46,7 +46,7 @@ func loadHeader(c *engine.Ctx, header chain) {
 	case !ok:
 		c.Out.Error(errBadHeader)
 	default:
-		if v, ok := bytevalue.Create(c, Kind, uint64(size), filter.ErrTooLarge); ok {
+		if v, ok := bytevalue.Create(c, Kind, uint64(size), filter.SizeLimit); ok {
 			filter.StoreChunk(c, &v, 0, header)
 		}
 	}

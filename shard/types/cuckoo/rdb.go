@@ -26,7 +26,7 @@ func writeRDB(w *bytevalue.Writer, val []byte) {
 	}
 }
 
-func readRDB(d *codec.Decoder) []byte {
+func readRDB(d *codec.Decoder) bool {
 	ch := make(chain, headerBytes)
 	for _, offset := range wideFields {
 		le.PutUint64(ch[offset:], d.ModuleNumber())
@@ -35,14 +35,15 @@ func readRDB(d *codec.Decoder) []byte {
 		le.PutUint16(ch[offset:], filter.ReadNumber[uint16](d))
 	}
 	if _, ok := ch.validSize(); !ok {
-		return nil
+		return false
 	}
+	d.PutBytes(0, ch)
 	for i := range ch.tableCount() {
-		buckets := d.ModuleNumber()
-		ch = bytevalue.Append(d, ch, d.ModuleText())
-		if t := ch.table(i); buckets != uint64(t.buckets) || len(ch) != t.end() {
-			return nil
+		t := ch.table(i)
+		buckets, end := d.ModuleNumber(), d.CopyModuleText(t.offset)
+		if buckets != uint64(t.buckets) || end != t.end() {
+			return false
 		}
 	}
-	return ch
+	return true
 }

@@ -16,7 +16,7 @@ const Kind keyspace.Kind = 10
 // Type describes cuckoo filters.
 var Type = bytevalue.Descriptor(&bytevalue.Type{
 	Name: "MBbloomCF", Version: 4, Module: command.BloomModule, Commands: Commands,
-	Valid: valid, Read: readRDB, Write: writeRDB,
+	Valid: valid, Stream: readRDB, Write: writeRDB,
 })
 
 // Commands lists the commands that this package implements.

@@ -21,13 +21,16 @@ const (
 
 // The error replies that both types have.
 const (
-	ErrNotFound reply.Error = "ERR not found"
-	ErrExists   reply.Error = "ERR item exists"
-	ErrTooLarge reply.Error = "ERR the filter would exceed the maximum allowed size (proto-max-bulk-len)" +
-		reply.Undone
+	ErrNotFound      reply.Error = "ERR not found"
+	ErrExists        reply.Error = "ERR item exists"
 	ErrBadCapacity   reply.Error = "Bad capacity"
 	ErrUnknownOption reply.Error = "Unknown argument received"
 )
+
+// SizeLimit applies to a filter however much memory is free.
+var SizeLimit = bytevalue.Limit{
+	Bytes: keyspace.MaxByteValue, Err: "ERR the filter would exceed the maximum allowed size of 64 GiB" + reply.Undone,
+}
 
 // Find returns the value of the command's key, which does not exist if the key is missing or holds another kind.
 func Find(c *engine.Ctx, kind keyspace.Kind) (v keyspace.ByteValue) {

@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/bloom"
 	"github.com/troupedb/troupe/shard/types/cuckoo"
+	"github.com/troupedb/troupe/shard/types/filter"
 )
 
 var makers = &keyspace.Makers{bloom.Kind: bloom.Type.Maker, cuckoo.Kind: cuckoo.Type.Maker}
@@ -169,9 +170,15 @@ func TestCommandsDoNotAllocate(t *testing.T) {
 	}
 }
 
+// limitSize changes the limit on the size of filters until the test ends.
+func limitSize(t testing.TB, bytes uint64) {
+	filter.SizeLimit.Bytes = bytes
+	t.Cleanup(func() { filter.SizeLimit.Bytes = keyspace.MaxByteValue })
+}
+
 func TestSizeIsLimited(t *testing.T) {
 	h := newHarness(t)
-	h.Config.MaxBulkLen = 1 << 20
+	limitSize(t, 1<<20)
 	h.Do("BF.INSERT b CAPACITY 1 ERROR 1e-200 EXPANSION 32768 ITEMS x")
 	h.Do("CF.RESERVE c 1024 EXPANSION 32768")
 	h.Do("CF.INSERT c ITEMS x x x x")
@@ -180,9 +187,10 @@ func TestSizeIsLimited(t *testing.T) {
 		"BF.RESERVE new 1e-300 1073741824", "CF.RESERVE new 2000000", "BF.ADD b y", "CF.ADD c x", "BF.MADD b x y",
 		"BF.INSERT new CAPACITY 1 ERROR 1e-200 EXPANSION 32768 ITEMS x y", "CF.INSERT c ITEMS y z x",
 	} {
-		h.Expect(line, "-ERR the filter would exceed the maximum allowed size (proto-max-bulk-len)"+reply.Undone)
+		h.Expect(line, "-ERR the filter would exceed the maximum allowed size of 64 GiB"+reply.Undone)
 	}
-	h.Config.MaxBulkLen, h.Config.MaxMemory = 512<<20, 1<<20
+	limitSize(t, keyspace.MaxByteValue)
+	h.Config.MaxMemory = 1 << 20
 	for _, line := range []string{"BF.RESERVE new 0.01 100000000", "CF.RESERVE new 100000000", "CF.ADD c x"} {
 		h.Expect(line, "-"+string(reply.ErrOOM))
 	}

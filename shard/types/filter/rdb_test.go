@@ -97,7 +97,7 @@ func TestExtremeFiltersCanBeLoaded(t *testing.T) {
 
 // exercise runs random commands, which must leave both filters valid.
 func exercise(t testing.TB, h *enginetest.Harness, seed uint64) {
-	h.Config.MaxBulkLen = 1 << 16
+	limitSize(t, 1<<16)
 	for _, args := range newGenerator(seed).sequence() {
 		raw(h, args...)
 	}
@@ -144,7 +144,7 @@ func FuzzChunks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, header string, position int64, chunk string) {
 		for key, prefix := range prefixes {
 			h := newHarness(t)
-			h.Config.MaxBulkLen = 1 << 20
+			limitSize(t, 1<<20)
 			if h.DoArgs(prefix+"LOADCHUNK", key, "1", header) == "+OK" {
 				raw(h, prefix+"LOADCHUNK", key, fmt.Sprint(position), chunk)
 				raw(h, prefix+"SCANDUMP", key, fmt.Sprint(position))

@@ -46,6 +46,10 @@ func boolToInt(b bool) int64 {
 var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Nondeterministic,
 	command.RW|command.Access|command.Delete)
 
+// RenameInChunks is the reply of ~rename if it has done nothing, because it would log a large byte value in one record;
+// see keyspace.Recorder.Renamed.
+const RenameInChunks = -1
+
 func stepRename(c *engine.Ctx) {
 	r := c.Find()
 	if r == 0 {
@@ -54,6 +58,10 @@ func stepRename(c *engine.Ctx) {
 	}
 	var dst keyspace.Key
 	c.KS.Key(&dst, int(c.Key.DB), c.Args[2])
+	if c.KS.Backlog.On() && dst.Slot != c.Key.Slot && c.KS.IsByteValue(r) && c.KS.MemBytes(r) > maxImageBytes {
+		c.Out.Int(RenameInChunks)
+		return
+	}
 	c.NotePriorValue(&dst)
 	existing := c.KS.Peek(&dst)
 	if existing != 0 {

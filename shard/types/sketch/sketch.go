@@ -37,7 +37,7 @@ func Open(c *engine.Ctx, kind keyspace.Kind, missing reply.Error) (v keyspace.By
 
 // Create finishes a command that creates its key. The value has size bytes, and consists of header and zeros.
 func Create(c *engine.Ctx, kind keyspace.Kind, header []byte, size int, tooLarge reply.Error) {
-	if v, ok := bytevalue.Create(c, kind, uint64(size), tooLarge+reply.Undone); ok {
+	if v, ok := bytevalue.Create(c, kind, uint64(size), bytevalue.BulkLimit(c, tooLarge+reply.Undone)); ok {
 		copy(v.Edit(0, len(header)), header)
 		bytevalue.Changed(c)
 		c.Out.OK()

@@ -22,7 +22,7 @@ var replaceStepSpec = command.Spec{
 func replaceStep(c *engine.Ctx) {
 	compression, _ := ParseCompression(c.Args[2]) // generated internally, so always valid
 	h := centroid.Empty(compression)
-	if bytevalue.Check(c, 0, uint64(h.Size()), ErrResultTooLarge+reply.Undone) {
+	if bytevalue.Check(c, 0, uint64(h.Size()), bytevalue.BulkLimit(c, ErrResultTooLarge+reply.Undone)) {
 		v := c.KS.PutByteValue(&c.Key, c.Find(), Kind, h.Size(), 0)
 		h.Encode(v.Edit(0, centroid.HeaderBytes))
 		c.Out.OK()

@@ -115,7 +115,7 @@ func checkItems(c *engine.Ctx, val []byte, argsPerItem int) bool {
 		work += max(len(c.Key.Name)-freeKeyBytes, 0)
 		size += heavykeeper.MaxGrowth(item[0])
 	}
-	return bytevalue.Check(c, len(val), uint64(size), errFull) && sketch.MayWrite(c, work)
+	return bytevalue.Check(c, len(val), uint64(size), bytevalue.BulkLimit(c, errFull)) && sketch.MayWrite(c, work)
 }
 
 // refuseItems replies with an error for each of n items. RedisBloom adds the items before the invalid one, and then

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/troupedb/troupe/shard/data/heavykeeper"
-	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 	"github.com/troupedb/troupe/shard/types/bytevalue"
 )
@@ -92,7 +91,7 @@ func readItems(d *codec.Decoder, val, heap []byte) []byte {
 		if len(name) > 0 || item.Fingerprint != 0 {
 			val = heavykeeper.AppendItem(val, i, item)
 		}
-		if len(val) > keyspace.MaxByteValue {
+		if len(val) > bytevalue.MaxBuffered {
 			return nil
 		}
 	}

@@ -71,17 +71,6 @@ func (d *Decoder) Reopen(ops []byte) {
 	}
 }
 
-// PutByteValue makes a copy of val the current value. It does not charge the budget.
-func (d *Decoder) PutByteValue(val []byte) {
-	d.Ops, d.isBytes = d.AppendByteValue(d.Ops, d.kind, true), true
-	for at := 0; at < len(val); at += BatchBytes {
-		if at > 0 {
-			d.Flush()
-		}
-		d.Ops = keyspace.AppendBytes(d.Ops, at, val[at:min(len(val), at+BatchBytes)])
-	}
-}
-
 // Put adds an element to the value that Open has started. name and val are the arguments of keyspace.NamedObject.Put.
 // The element of a list is name. Put does not charge the budget.
 func (d *Decoder) Put(name, val []byte) {

@@ -98,8 +98,8 @@ func appendMatch(dst []byte, distance, n int) []byte {
 	return append(dst, byte(longMatch<<5|distance>>8), byte(n-longMatch), byte(distance))
 }
 
-// decompress appends the decompressed form of src to dst. It returns false if src is malformed or does not expand to
-// exactly n bytes.
+// decompress appends the decompressed form of src to dst, to which src may refer. It returns false if src is malformed
+// or does not expand to exactly n bytes.
 func decompress(dst, src []byte, n int) ([]byte, bool) {
 	start := len(dst)
 	for len(src) > 0 {
@@ -124,7 +124,7 @@ func decompress(dst, src []byte, n int) ([]byte, bool) {
 		}
 		size += 2
 		matchPos := len(dst) - (c&0x1f<<8 | int(src[head-1])) - 1
-		if matchPos < start || len(dst)-start+size > n {
+		if matchPos < 0 || len(dst)-start+size > n {
 			return dst, false
 		}
 		src = src[head:]
@@ -138,4 +138,23 @@ func decompress(dst, src []byte, n int) ([]byte, bool) {
 		}
 	}
 	return dst, len(dst)-start == n
+}
+
+// wholeRuns returns the length of the complete literal runs and back-references with which src begins, and the size to
+// which they expand.
+func wholeRuns(src []byte) (length, size int) {
+	for length+1 < len(src) {
+		c := int(src[length])
+		in, out := 2, c>>5+2
+		if c < maxLiteral {
+			in, out = c+2, c+1
+		} else if c>>5 == longMatch {
+			in, out = 3, out+int(src[length+1])
+		}
+		if length+in > len(src) {
+			break
+		}
+		length, size = length+in, size+out
+	}
+	return length, size
 }

@@ -167,6 +167,11 @@ func (s *source) Text() []byte {
 		}
 		return s.Raw(int(n))
 	}
+	return s.encodedText(n)
+}
+
+// encodedText reads a string that has the special encoding n.
+func (s *source) encodedText(n uint64) []byte {
 	switch n {
 	case textInt8:
 		return num.AppendInt(s.digits[:0], int64(int8(s.Byte())))
