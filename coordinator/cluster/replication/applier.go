@@ -42,7 +42,7 @@ type applierState struct {
 	// parked is set while the next record opens a shard from a copy that has yet to arrive. The applier does not block
 	// then, because another replica may be waiting for a shard that it can release.
 	parked       bool
-	awaitsDisk   bool      // see setAwaitsDisk
+	blocked      bool      // see setBlocked
 	waiters      int       // number of callers blocked in whenIdle
 	waitingSince time.Time // when the first waiter started waiting
 	idle         sync.Cond // signaled when applying is cleared
@@ -165,16 +165,16 @@ func (r *localReplica) completeEntry(e *replica.Entry, err error) {
 // isBehind reports whether the link must pause until the applier has caught up. The caller must hold r.mu.
 func (r *localReplica) isBehind() bool {
 	return r.log.ReadyBytes() > maxApplyQueue ||
-		r.waiters > 0 && r.applying && !r.awaitsDisk && r.log.Next() != nil &&
+		r.waiters > 0 && r.applying && !r.blocked && r.log.Next() != nil &&
 			time.Since(r.waitingSince) > drainPauseDelay
 }
 
-// setAwaitsDisk records whether the applier waits for a sync of the journal. The link does not pause for the callers of
-// whenIdle meanwhile, because that would not help them, and the primary's clients would wait for the sync too.
-func (r *localReplica) setAwaitsDisk(awaits bool) {
+// setBlocked records whether the applier waits for a sync of the journal or a slow commit. The link does not pause for
+// the callers of whenIdle meanwhile, because that would not help them, and the primary's clients would wait too.
+func (r *localReplica) setBlocked(awaits bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.awaitsDisk = awaits
+	r.blocked = awaits
 	if r.link != nil && !r.isBehind() {
 		r.link.resume()
 	}
@@ -217,6 +217,7 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 		done := false
 		if done, err = r.mirror.TryApplyInline(e.Data, e.Position); !done { // avoids waking the replay's workers
 			err = r.mirror.ApplyRecords(e.Data, e.Position)
+			r.awaitSlowCommit()
 		}
 		if start, end := changelog.FindOpenedOrClosed(e.Data); start < end {
 			r.noteNewShard()
@@ -251,6 +252,16 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 		return errDiverged
 	}
 	return err
+}
+
+// awaitSlowCommit keeps the mirror with the actor while its workers may be committing a large value. A caller of
+// whenIdle would otherwise wait for them with r.mu held, which blocks the link's event loop.
+func (r *localReplica) awaitSlowCommit() {
+	if r.mirror.MayCommitSlowly() {
+		r.setBlocked(true)
+		r.mirror.AwaitCommit()
+		r.setBlocked(false)
+	}
 }
 
 // whenIdle waits until the applier has applied all ready entries or has parked, and then calls f with r.mu held. If the

@@ -91,7 +91,7 @@ func TestReplicaReadsWhileItSyncsNewShards(t *testing.T) {
 	p.workUntil("the checkpoint to have waited", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return r.awaitsDisk && r.waiters > 0 && time.Since(r.waitingSince) > drainPauseDelay
+		return r.blocked && r.waiters > 0 && time.Since(r.waitingSince) > drainPauseDelay
 	})
 	deliverFrame(t, in, flow, inventory)
 	if flow.wasPaused {

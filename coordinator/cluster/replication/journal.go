@@ -145,8 +145,8 @@ func (r *localReplica) noteNewShard() {
 // power failure may then cost the latest changes, but not a whole shard. It runs on the applier's goroutine.
 func (r *localReplica) syncShards() error {
 	if journal := r.mgr.opts.Journal; journal != nil && journal.Policy() != persist.Never {
-		r.setAwaitsDisk(true)
-		defer r.setAwaitsDisk(false)
+		r.setBlocked(true)
+		defer r.setBlocked(false)
 		return journal.SyncTo(r.shardsOffset)
 	}
 	return nil

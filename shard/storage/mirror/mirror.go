@@ -211,6 +211,12 @@ func (s *Mirror) Compact(now int64) (hasMore bool) { return s.replay.Compact(now
 // Wait blocks until the frames that the mirror was given have been applied.
 func (s *Mirror) Wait() { s.replay.Wait() }
 
+// MayCommitSlowly is replay.Replay.MayCommitSlowly.
+func (s *Mirror) MayCommitSlowly() bool { return s.replay.MayCommitSlowly() }
+
+// AwaitCommit is replay.Replay.AwaitCommit.
+func (s *Mirror) AwaitCommit() { s.replay.AwaitCommit() }
+
 // Used returns the size of the replica in bytes. It may be called from any goroutine.
 func (s *Mirror) Used() int64 { return s.replay.Used() }
 

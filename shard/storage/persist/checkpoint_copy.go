@@ -86,7 +86,7 @@ func (c *copyScan) next() (ops []byte, err error) {
 			c.meta.First, c.meta.Slots, c.meta.Seed = ks.Params()
 		case ks != c.ks || c.scan.Closed():
 			return
-		case c.scan.Remaining() > 0, c.scan.WaitsForStaged():
+		case c.hasKeysLeft(), c.scan.WaitsForStaged():
 			ops, _ = c.scan.Next(copyChunkBytes, false)
 		default:
 			// The result is always consistent, because no transaction locks keys in a copy.
@@ -97,6 +97,13 @@ func (c *copyScan) next() (ops []byte, err error) {
 		c.meta.Shard, c.meta.Epoch, c.meta.Position, c.meta.Time, err = c.Shard, epoch, position, ks.Now(), nil
 	})
 	return ops, err
+}
+
+// hasKeysLeft reports whether the scan has keys to copy. Those include a large value that the log has stored since the
+// last chunk, which Finish would copy in one step.
+func (c *copyScan) hasKeysLeft() bool {
+	c.scan.CommandDone()
+	return c.scan.Remaining() > 0
 }
 
 // abandon ends an unfinished scan.

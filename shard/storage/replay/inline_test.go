@@ -2,11 +2,13 @@ package replay
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/txn"
 	"github.com/troupedb/troupe/shard/types/str"
 )
 
@@ -55,4 +57,30 @@ func prepareSet(t *testing.T, log *changelog.Log, size int) *enginetest.Harness 
 		t.Fatalf("task result = %d, want Ran", task.Result)
 	}
 	return h
+}
+
+func TestSlowCommitIsForeseen(t *testing.T) {
+	r, log := New(nil, false), changelog.New()
+	defer r.Close()
+	log.AddReader(func(_ *changelog.Reader, records []byte, end uint64) {
+		if err := r.Apply(slices.Clone(records), end); err != nil {
+			t.Error(err)
+		}
+	})
+	shardLog, attempt := log.Shard(0), txn.Attempt{Saga: 1, Number: 1}
+	h := enginetest.New(t, str.Commands, func(o *engine.Options) { o.Changelog, o.Closed = shardLog, true })
+	h.Engine.Open(1)
+	expect := func(op []byte, want bool) {
+		t.Helper()
+		shardLog.LogTableChanges(op)
+		log.Flush()
+		r.AwaitCommit()
+		if got := r.MayCommitSlowly(); got != want {
+			t.Errorf("MayCommitSlowly = %v, want %v", got, want)
+		}
+	}
+	tables := h.Engine.KS.Txns
+	expect(tables.Stage(attempt, make([]byte, slowCommitBytes)), false)
+	expect(tables.Stage(attempt, make([]byte, minChunkBytes)), true)
+	expect(tables.Unstage(attempt), false)
 }

@@ -33,6 +33,7 @@ type worker struct {
 	applied    sync.WaitGroup // counts the same batches, for wait
 	err        atomic.Pointer[error]
 	prefetcher keyspace.Prefetcher
+	hasStaged  atomic.Bool // see Replay.MayCommitSlowly
 }
 
 // change is a unit of work for a shard.
@@ -123,6 +124,9 @@ func (w *worker) apply(c *change) {
 			w.err.Store(new(err))
 		}
 		c.target.charge(w.charges, chargeGranularity)
+		if len(c.ops) >= minChunkBytes && !w.hasStaged.Load() && c.target.KS.Txns.StagedBytes() > slowCommitBytes {
+			w.hasStaged.Store(true)
+		}
 	}
 }
 
