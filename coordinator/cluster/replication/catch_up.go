@@ -12,7 +12,31 @@ import (
 // endOfLog stands for whatever position the log has reached when a link begins to stream it.
 const endOfLog = math.MaxUint64
 
-var errBacklogTrimmed = errors.New("backlog no longer has the records that the replica needs")
+var (
+	errBacklogTrimmed = errors.New("backlog no longer has the records that the replica needs")
+	errOutrun         = errors.New("the log grows faster than the replica catches up")
+)
+
+// catchUp starts to stream the log on a new link. If the writes outrun the replica, the next link resets it.
+func (r *remoteReplica) catchUp(ctx context.Context, l *replicaLink, hasStaleCopies bool) error {
+	mgr := r.mgr
+	from, err := r.chooseStart(ctx, l, hasStaleCopies)
+	if err != nil {
+		return errors.Join(err, l.cause())
+	}
+	fullSyncBytes := int64(0)
+	for _, h := range mgr.opts.Shards.All() {
+		if mgr.opts.Topology.Load().AssignmentOf(h.Index).Wanted.Contains(r.id.Member) {
+			fullSyncBytes += h.Stats().Used.Load()
+		}
+	}
+	err = l.stream(mgr.opts.Log, &mgr.backlog, from, uint64(max(fullSyncBytes, maxJournaledBacklog)))
+	r.outrun.Store(errors.Is(err, errOutrun))
+	if r.outrun.Load() {
+		mgr.opts.Logger.Warn("replica cannot catch up with the writes, and needs a full sync", "replica", r.member.Name)
+	}
+	return err
+}
 
 // chooseStart returns the position after which a new link must send the log. That is the replica's position from an
 // earlier link, if the backlog still covers it. Otherwise the replica is reset. If hasStaleCopies is set, it then
@@ -25,7 +49,7 @@ func (r *remoteReplica) chooseStart(ctx context.Context, l *replicaLink, hasStal
 	case err != nil:
 		return 0, err
 	case position == 0:
-	case mgr.backlog.covers(position):
+	case mgr.backlog.covers(position) && !r.outrun.Load():
 		mgr.counters.resumed.Add(1)
 		l.carry(response.GetShards())
 		return position, nil
@@ -36,7 +60,7 @@ func (r *remoteReplica) chooseStart(ctx context.Context, l *replicaLink, hasStal
 		}
 	}
 	l.Enqueue([]byte{frameReset})
-	if !hasStaleCopies {
+	if !hasStaleCopies || r.outrun.Load() {
 		return endOfLog, nil
 	}
 	if from, ok, err := r.continuePreviousLog(ctx, l); ok || err != nil {
@@ -57,16 +81,23 @@ func (l *replicaLink) carry(shards []uint32) {
 }
 
 // stream sends the records after the position from, and then makes the link a reader of the log. Those that are no
-// longer in memory come from the journal, at the pace of the replica.
-func (l *replicaLink) stream(log *changelog.Log, b *backlog, from uint64) error {
+// longer in memory come from the journal, at the pace of the replica. The error is errOutrun if the replica's lag grows
+// by more than maxSetback bytes.
+func (l *replicaLink) stream(log *changelog.Log, b *backlog, from, maxSetback uint64) error {
 	if log.Last() == 0 {
 		log.LogEmpty() // A position of 0 means that a replica has nothing.
 	}
+	leastLag := uint64(math.MaxUint64)
 	for !l.tryFollow(log, b, from) {
 		if b.journal == nil || !b.journal.HasLog(from) {
 			return errBacklogTrimmed
 		}
 		err := b.journal.ReadLog(from, func(records []byte, end uint64) error {
+			lag := log.Last() - end
+			leastLag = min(leastLag, lag)
+			if lag-leastLag > maxSetback {
+				return errOutrun
+			}
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.awaitShortQueue()

@@ -40,7 +40,7 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 		t.Fatal(err)
 	}
 	l.Enqueue([]byte{frameReset})
-	if err := l.stream(log, &backlog{}, endOfLog); err != nil {
+	if err := l.stream(log, &backlog{}, endOfLog, 0); err != nil {
 		t.Fatal(err)
 	}
 	return l

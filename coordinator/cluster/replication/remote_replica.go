@@ -41,6 +41,7 @@ type remoteReplica struct {
 	progress     atomic.Pointer[syncProgress] // nil unless a full sync is sending shards
 	outgrown     atomic.Bool                  // the replica has been dropped for its growth, and is not in sync yet
 	lacksMemory  atomic.Bool                  // see primary.Machine.LacksMemory
+	outrun       atomic.Bool                  // the last link has ended with errOutrun
 	digesting    atomic.Bool                  // set while a task owns digestSlot
 	digestSlot   int
 
@@ -334,11 +335,7 @@ func (r *remoteReplica) connect(ctx context.Context, replayBacklog bool) error {
 	if err := l.awaitTopology(ctx, mgr.opts.Topology.Load().Epoch); err != nil {
 		return err
 	}
-	from, err := r.chooseStart(ctx, l, replayBacklog)
-	if err != nil {
-		return errors.Join(err, l.cause())
-	}
-	return l.stream(mgr.opts.Log, &mgr.backlog, from)
+	return r.catchUp(ctx, l, replayBacklog)
 }
 
 // watch waits until a link has failed or ctx is done, and returns the event that reports it.
