@@ -28,7 +28,8 @@ type loadingReport struct {
 	furthest int64 // the highest LoadProgress.Bytes
 	active   bool  // the load was advancing at the last report or call to expireLoading
 
-	began, advancedAt, reportedAt int64
+	began, reportedAt     int64
+	advancedAt, changedAt int64 // when furthest and latest last changed
 }
 
 // ReportLoading records the progress of m's next incarnation.
@@ -38,11 +39,14 @@ func (l *Loads) ReportLoading(m *Member, p LoadProgress, now int64) {
 	}
 	r := l.loadingOf(m)
 	if r == nil {
-		r = &loadingReport{previous: m.IncarnationID, began: now, advancedAt: now}
+		r = &loadingReport{previous: m.IncarnationID, began: now, advancedAt: now, changedAt: now}
 		l.loading[m.Number] = r
 	}
 	if p.Bytes > r.furthest {
 		r.furthest, r.advancedAt = p.Bytes, now
+	}
+	if p != r.latest {
+		r.changedAt = now
 	}
 	r.latest, r.reportedAt = p, now
 	l.expireLoading(now)
@@ -87,4 +91,19 @@ func (v *View) waitedFor(m *Member, since int64) int64 {
 // loadingMembers returns the members that are loading and have not asked to join yet.
 func (w *WaitingJoins) loadingMembers(s *State, loads *Loads) []*Member {
 	return s.dataNodesWhere(func(m *Member) bool { return loads.isLoading(m) && w.joinOf(m) == nil })
+}
+
+// loadingWaits describes the loads that are running. It includes those that repeat an earlier attempt, because an
+// operator must not be told to restart such a node.
+func (w *WaitingJoins) loadingWaits(s *State, loads *Loads, now int64) (waits []JoinWait) {
+	for i := range s.members {
+		m := &s.members[i]
+		r := loads.loadingOf(m)
+		if r != nil && now-r.reportedAt <= maxRequestAge && now-r.changedAt <= maxLoadPause && w.joinOf(m) == nil {
+			waits = append(waits, JoinWait{
+				Node: m.Name, Shards: s.ShardCount(m.Number), Reason: Loading, Elapsed: now - r.began, Loaded: r.latest,
+			})
+		}
+	}
+	return waits
 }

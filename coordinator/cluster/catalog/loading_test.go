@@ -43,3 +43,13 @@ func TestPrimaryWithoutTailWaitsForLoadingReplica(t *testing.T) {
 		l.expect(joinOfB(topology.StoreIntact), "pass")
 	}
 }
+
+func TestRepeatedLoadIsShown(t *testing.T) {
+	s, _, l := withAllDown(t)
+	var loads Loads
+	loads.ReportLoading(s.ByID(id("b")), LoadProgress{Bytes: 100}, 0)
+	loads.ReportLoading(s.ByID(id("b")), LoadProgress{Bytes: 10}, 2*maxLoadPause)
+	if waits := l.waiting.Waits(s, &loads, 2*maxLoadPause); len(waits) != 1 || waits[0].Loaded.Bytes != 10 {
+		t.Errorf("got %+v", waits)
+	}
+}

@@ -154,12 +154,7 @@ func (w *WaitingJoins) AwaitName(s *State, join *troupev1.CatalogJoin, now int64
 // Waits returns the waits of the nodes that are loading or are being refused, ordered by name. loads may be nil.
 func (w *WaitingJoins) Waits(s *State, loads *Loads, now int64) (waits []JoinWait) {
 	w.expire(s, now)
-	for _, m := range w.loadingMembers(s, loads) {
-		r := loads.loadingOf(m)
-		waits = append(waits, JoinWait{
-			Node: m.Name, Shards: s.ShardCount(m.Number), Reason: Loading, Elapsed: now - r.began, Loaded: r.latest,
-		})
-	}
+	waits = w.loadingWaits(s, loads, now)
 	for _, node := range w.nodes {
 		if node.wait != nil {
 			waits = append(waits, *node.wait)

@@ -18,7 +18,7 @@ func Explain(w *catalog.JoinWait, flags string) string {
 	switch {
 	case w.Reason == catalog.Loading:
 		return fmt.Sprintf("%s has loaded %s from its disk, and joins by itself when it has finished. Do not stop or "+
-			"remove it. replace-after does not run while the load advances.", w.Node, w.Loaded)
+			"remove it. replace-after does not run while it gets further than any earlier attempt.", w.Node, w.Loaded)
 	case w.Reason == catalog.HeldForLoad:
 		return fmt.Sprintf("No data node is up, so %s waits for %s to finish loading, to learn whether the cluster "+
 			"must roll back after a power failure. No action is needed.", w.Node, awaited)
