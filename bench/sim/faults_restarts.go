@@ -45,6 +45,10 @@ var restartScenarios = []*Scenario{
 		Name: "restart-all-repeatedly", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "always",
 		faults: []fault{inTurn(withCheckpoints(interruptCatchUp), crashOne)}, clients: 6, faultCount: 1,
 	},
+	{
+		Name: "restart-all-among-faults", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", clients: 4,
+		faults: []fault{inTurn(withCheckpoints(restartAmongFaults), crashOne)}, faultCount: 1,
+	},
 }
 
 // restartsOfAll end with a failover, which shows the clients what the replicas have made of their copies.
@@ -196,5 +200,19 @@ func interruptCatchUp(c *cluster) {
 		crashAll(c)
 		c.insist(c.shuffled()[0], "SET", "restarted", "yes")
 		time.Sleep(c.between(0, 300*time.Millisecond))
+	}
+}
+
+// restartAmongFaults repeatedly crashes all nodes during the shutdown of one, and disturbs them while they recover.
+func restartAmongFaults(c *cluster) {
+	for range 2 {
+		c.beginShutdown(c.shuffled()[0])
+		for _, m := range c.shuffled() {
+			time.Sleep(c.between(0, 400*time.Millisecond))
+			c.kill(m)
+		}
+		c.restartStopped()
+		time.Sleep(c.between(time.Second, 4*time.Second))
+		anyOf(crashOne, isolateOneWay, resetConnections, pause)(c)
 	}
 }

@@ -69,6 +69,7 @@ func TestAutoSplitForBalance(t *testing.T) {
 	for i := range keys {
 		expect(t, c, "OK", "SET", i, i)
 	}
+	eventually(t, "the first replica", func() bool { return len(status(t, c).Shards[0].InSync) > 0 })
 	if st := status(t, c); len(st.Planned) > 0 {
 		t.Fatalf("planned %+v although auto-split is off", st.Planned)
 	}
