@@ -43,7 +43,7 @@ func jobsOf(st *control.ClusterStatus, nodes []stats.NodeReport) []stats.Job {
 // movesOf summarizes shard moves as jobs. Each split and each draining node gets its own job, and the remaining moves
 // are grouped by reason. Planned moves that have not started yet are included.
 func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
-	add := func(reasonCode string, from topology.MemberNumber, done, left int64) {
+	add := func(reasonCode string, from topology.MemberNumber, done, left, bytes int64) {
 		job := stats.Job{Name: "Move shards", Reason: jobReason(reasonCode), Unit: "keys"}
 		if reasonCode == "evacuate" {
 			job.Name, job.Reason = "Drain "+
@@ -54,6 +54,7 @@ func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 			index, jobs = len(jobs), append(jobs, job)
 		}
 		jobs[index].Done += done
+		jobs[index].Bytes += bytes
 		jobs[index].Left += max(left, 0)
 	}
 	for i := range st.Moves {
@@ -62,19 +63,19 @@ func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 		case m.SplitAt != 0:
 			jobs = append(jobs, stats.Job{
 				Name:   fmt.Sprintf("Split shard %d to %s", m.Shard, health.NameOf(st, m.To)),
-				Reason: jobReason(m.Reason), Unit: "keys", Done: m.KeysSent, Left: max(m.KeysLeft, 0),
+				Reason: jobReason(m.Reason), Unit: "keys", Done: m.KeysSent, Left: max(m.KeysLeft, 0), Bytes: m.Bytes,
 			})
 		case m.KeysLeft == control.Unknown:
-			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
+			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys, 0)
 		default:
-			add(m.Reason, m.From, m.KeysSent, m.KeysLeft)
+			add(m.Reason, m.From, m.KeysSent, m.KeysLeft, m.Bytes)
 		}
 	}
 	for _, m := range st.Planned {
 		// Skip planned splits and load-balancing moves, which happen only if the imbalance persists.
 		if (m.Reason == "evacuate" || m.Reason == "slot_count") && m.Shard < len(st.Shards) &&
 			st.Shards[m.Shard].To == 0 && m.SplitAt == 0 && m.From != m.To {
-			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
+			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys, 0)
 		}
 	}
 	return jobs
@@ -118,6 +119,7 @@ type taskProgress struct {
 	began, changed    time.Time // when the job was first seen, and when it last made progress
 	initialLeft, left int64     // the work remaining at those times
 	total             int64
+	bytes             int64 // see stats.Job.Bytes
 }
 
 // update records the current state of the jobs, and returns each as a task, which is the form that the console
@@ -135,8 +137,8 @@ func (t *taskTracker) update(jobs []stats.Job, now time.Time) (tasks []task, sta
 		}
 		t.jobs[j.Name+j.Reason] = progress
 		progress.total = max(progress.total, j.Done+j.Left)
-		if j.Left != progress.left {
-			progress.changed, progress.left = now, j.Left
+		if j.Left != progress.left || j.Bytes != progress.bytes {
+			progress.changed, progress.left, progress.bytes = now, j.Left, j.Bytes
 		}
 		if now.Sub(progress.changed) > stallAfter {
 			stalled = j.Name

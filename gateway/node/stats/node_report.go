@@ -163,6 +163,8 @@ type Job struct {
 	Unit   string `json:"unit"` // of Done and Left, such as "keys"
 	Done   int64  `json:"done"` // a lower bound, because the node may not see all progress
 	Left   int64  `json:"left"` // may be RemainingKeys
+	// Bytes is how much the running moves have sent. It shows progress within a single large key.
+	Bytes int64 `json:"-"`
 }
 
 // RemainingKeys is a sentinel value for Job.Left. It means that the remaining work is the cluster's total key count
