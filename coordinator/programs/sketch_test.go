@@ -118,6 +118,7 @@ func TestCountMinMergeNeedsMemoryForUndoing(t *testing.T) {
 	n.do("CMS.INITBYDIM k 3000000 1")
 	n.do("CMS.INCRBY k x 1")
 	n.config.MaxMemory = 1
+	n.env.Shards.Memory.SetLimit(1)
 	if got := n.doIn("remote", "CMS.MERGE k 2 k k"); got != "-"+string(reply.ErrCallMemory) {
 		t.Errorf("got %s, want OOM", got)
 	}
