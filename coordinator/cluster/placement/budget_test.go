@@ -51,3 +51,13 @@ func TestSmallestReplicaLimitsGrowth(t *testing.T) {
 		t.Errorf("the shards may grow to %d MiB, want 460", got/mb)
 	}
 }
+
+func TestFullHubGetsOneReplica(t *testing.T) {
+	c := placed(2, limited(99, 99, 99), slices.Repeat([]topology.MemberSet{set(1)}, 10)...)
+	c.Dense = true
+	for i, s := range c.after(c.Repair()...).Shards {
+		if s.Replicas != set(2) {
+			t.Errorf("shard %d has the replicas %v", i, s.Replicas.Members())
+		}
+	}
+}

@@ -15,7 +15,11 @@ import (
 // A repair that can finish may use all memory. One that cannot leaves room for writes. If nothing more fits and
 // c.MayEvict is set, Repair returns the moves for which members must evict keys.
 func (c Cluster) Repair() (steps []Step) {
-	for _, a := range [...]allowance{withinLimits, withOverdrafts, leavingRoom} {
+	allowances := []allowance{withinLimits, withOverdrafts, leavingRoom}
+	if c.Dense { // The data of a full hub fits on one equal member only with an overdraft, and must not be divided.
+		allowances = allowances[1:]
+	}
+	for _, a := range allowances {
 		var finishes bool
 		if steps, finishes = c.repair(a); finishes {
 			return steps
