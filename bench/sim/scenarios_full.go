@@ -32,6 +32,7 @@ var fullScenarios = slices.Concat(
 		filled("full-partial-repair", "", "noeviction", 78, expectRoomAfterCrash),
 		filled("full-writes-during-drain", "", "noeviction", 50, fillDuringDrain),
 	},
+	withDense([]*Scenario{unequalCache()}, "full-cache-unequal"),
 )
 
 // whenFull returns a scenario for each placement, with and without an eviction policy.
@@ -127,18 +128,22 @@ var dataFields = regexp.MustCompile(`(?:troupe_arena_used|troupe_replica_memory)
 // mostData returns the size of the shards and replicas on the fullest node.
 func (c *cluster) mostData() (most int) {
 	for _, m := range c.dataNodes() {
-		c.retry("INFO", func() error {
-			info, err := c.command(m, "INFO", "memory")
-			sum := 0
-			for _, field := range dataFields.FindAllSubmatch(info, -1) {
-				n, _ := strconv.Atoi(string(field[1]))
-				sum += n
-			}
-			most = max(most, sum)
-			return err
-		})
+		most = max(most, c.dataOn(m))
 	}
 	return most
+}
+
+// dataOn returns the size of the shards and replicas on a node.
+func (c *cluster) dataOn(m *machine) (sum int) {
+	c.retry("INFO", func() error {
+		info, err := c.command(m, "INFO", "memory")
+		for _, field := range dataFields.FindAllSubmatch(info, -1) {
+			n, _ := strconv.Atoi(string(field[1]))
+			sum += n
+		}
+		return err
+	})
+	return sum
 }
 
 // checkAndDelete fails the run if any of the keys is missing. It then deletes them, so that the clients can finish.
@@ -221,4 +226,30 @@ func fillDuringDrain(c *cluster) {
 	})
 	b.checkAndDelete()
 	c.stopAndRestart([]*machine{drained}, c.terminate)
+}
+
+// unequalCache returns a scenario in which one node of a cache gets far more memory than its replicas have. No write
+// may be refused, and no replica may take its node far beyond maxmemory.
+func unequalCache() *Scenario {
+	s := filled("full-cache-unequal", "", "", 0, nil)
+	s.workloads = []history.Workload{history.ListAppend} // Some registers expire, and would be evicted.
+	s.refusals, s.faults = nil, []fault{func(c *cluster) {
+		c.insist(c.machines[0], "CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+		l, ok := c.balancedLayout()
+		if !ok {
+			return
+		}
+		b, large := ballast{cluster: c, prefix: "ballast"}, l.fullest()
+		b.addUpTo(fullNodeBytes - cacheSlack)
+		c.insist(large, "CONFIG", "SET", "node-maxmemory", strconv.Itoa(4*fullNodeBytes))
+		refused := 0
+		for range 100 {
+			refused += b.add(large, 20)
+			time.Sleep(300 * time.Millisecond)
+		}
+		if data := c.dataOn(l.replicaOf(large)); refused > 0 || data > fullNodeBytes*5/4 {
+			c.journal.fail(fmt.Errorf("%d writes were refused, and the replica's node has %d bytes", refused, data))
+		}
+	}}
+	return s
 }

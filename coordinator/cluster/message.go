@@ -260,6 +260,7 @@ func (a *heartbeatAck) encode() []byte {
 	m := &troupev1.HeartbeatAck{
 		Sequence: a.seq, Response: uint32(a.response), Epoch: a.epoch,
 		Reservations: map[uint32]int64{}, MaxServed: a.budget.MaxServed, MayEvict: a.budget.MayEvict,
+		MaxGrowth: a.budget.MaxGrowth, LimitsGrowth: a.budget.LimitsGrowth,
 	}
 	for first, bytes := range a.budget.Reservations {
 		m.Reservations[uint32(first)] = bytes
@@ -272,7 +273,10 @@ func parseHeartbeatAck(b []byte) (heartbeatAck, error) {
 	v := validator{troupev1.Decode(b, &m)}
 	response := catalog.HeartbeatResponse(v.below(m.Response, int(catalog.UnknownIncarnation)+1))
 	v.require(response != catalog.NoResponse && m.Epoch != 0) // An incomplete message must not grant a lease.
-	budget := placement.Budget{MaxServed: v.count(m.MaxServed), MayEvict: m.MayEvict}
+	budget := placement.Budget{
+		MaxServed: v.count(m.MaxServed), MayEvict: m.MayEvict,
+		MaxGrowth: min(max(m.MaxGrowth, -maxCount), maxCount), LimitsGrowth: m.LimitsGrowth,
+	}
 	v.require(len(m.Reservations) <= catalog.MaxShards)
 	for first, bytes := range m.Reservations {
 		budget.Reserve(v.below(first, topology.SlotCount), v.count(bytes))

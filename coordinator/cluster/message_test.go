@@ -35,7 +35,9 @@ func TestMessages(t *testing.T) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	a := heartbeatAck{9, catalog.UnknownIncarnation, 1 << 40,
-		placement.Budget{Reservations: map[int]int64{1024: 5}, MaxServed: 7, MayEvict: true}}
+		placement.Budget{
+			Reservations: map[int]int64{1024: 5}, MaxServed: 7, MayEvict: true, MaxGrowth: -3, LimitsGrowth: true,
+		}}
 	if got, err := parseHeartbeatAck(a.encode()); err != nil || !reflect.DeepEqual(got, a) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}

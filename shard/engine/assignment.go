@@ -42,6 +42,9 @@ func (e *Engine) Epoch() uint64 { return e.assignment.epoch }
 // epochs, even by a previous process, so that no WATCH from an earlier epoch can succeed.
 func (e *Engine) Open(epoch uint64) {
 	const epochShift, maxEpoch = 40, 1 << 22 // clients see versions, which must stay positive integers
+	if e.memory.limited {                    // The data that the shard opens with must not count as growth.
+		e.reportMemory(1)
+	}
 	e.assignment.closed, e.assignment.epoch, e.branches.roles = false, epoch, nil
 	if e.outbox.log != nil {
 		e.outbox.log.LogOpened(epoch, e.transfers.origin)

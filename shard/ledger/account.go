@@ -59,6 +59,9 @@ func (a *Account) Charged() Copy { return a.copy }
 // Charge replaces what the account has charged with c. If l is nil, it charges nothing.
 func (a *Account) Charge(l *Ledger, c Copy) {
 	if e := a.entry; e != nil && e.ledger == l && e.first == c.First {
+		if l.limitsGrowth.Load() && c.Kind == Primary && a.copy.Kind == Primary && c.Slots == a.copy.Slots {
+			l.growthLeft.Add(a.copy.Bytes - c.Bytes)
+		}
 		e.update(func() { a.copy = c })
 		return
 	}

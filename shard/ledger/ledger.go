@@ -9,10 +9,12 @@ import (
 
 // Ledger holds a node's totals, in bytes. The zero value is empty and has no limit. It is safe for concurrent use.
 type Ledger struct {
-	limit atomic.Int64
-	_     [64]byte
+	limit        atomic.Int64
+	limitsGrowth atomic.Bool // see LimitGrowth
+	_            [64]byte
 
 	total, reserved atomic.Int64
+	growthLeft      atomic.Int64 // counts only while limitsGrowth is set
 	// Replicas is the part of Used that belongs to the shards of other nodes. Only the Ledger changes it.
 	Replicas atomic.Int64
 	_        [64]byte
@@ -31,6 +33,7 @@ func (l *Ledger) SetLimit(limit int64) {
 	if l.limit.Swap(limit) == limit {
 		return
 	}
+	l.LimitGrowth(0, false) // The limits of the replicas have probably changed too.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.entries { // The grant is renewed if it fits within the new limit.
@@ -58,10 +61,21 @@ func (l *Ledger) Reserved() int64 { return l.reserved.Load() }
 // being converted.
 func (l *Ledger) Total() int64 { return l.total.Load() }
 
-// OverLimit reports whether Total exceeds maxmemory.
+// OverLimit reports whether Total exceeds maxmemory, or the shards have grown by more than LimitGrowth allows.
 func (l *Ledger) OverLimit() bool {
 	limit := l.limit.Load()
-	return limit > 0 && l.Total() > limit
+	return limit > 0 && (l.Total() > limit || l.limitsGrowth.Load() && l.growthLeft.Load() < 0)
+}
+
+// LimitGrowth lets the shards that the node serves grow by bytes from now on, or without a limit if limited is false. A
+// shard that arrives or leaves does not count. An earlier excess is forgiven only if bytes is positive, because the
+// shards would otherwise grow by one write with each call.
+func (l *Ledger) LimitGrowth(bytes int64, limited bool) {
+	if bytes <= 0 && limited {
+		bytes = min(bytes, l.growthLeft.Load())
+	}
+	l.growthLeft.Store(bytes)
+	l.limitsGrowth.Store(limited)
 }
 
 // Overdraft returns by how much a node may exceed its limit to take back data that the cluster has held before. A full

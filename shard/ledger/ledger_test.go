@@ -94,3 +94,21 @@ func TestStaleCopyCountsWhileListed(t *testing.T) {
 	place(l, 0, 10, unlisted)
 	expect(t, l, 0, 0)
 }
+
+func TestOnlyWritesCountAsGrowth(t *testing.T) {
+	l := newLedger(inSync)
+	a := charge(l, Copy{Idle, 0, 10, 0})
+	l.LimitGrowth(5, true)
+	for _, step := range []struct {
+		bytes int64
+		over  bool
+	}{{50, false}, {55, false}, {56, true}, {56, true}, {55, false}} {
+		a.Charge(l, Copy{Primary, 0, 10, step.bytes})
+		if l.OverLimit() != step.over {
+			t.Errorf("at %d bytes, OverLimit is %t", step.bytes, !step.over)
+		}
+		if step.over {
+			l.LimitGrowth(0, true)
+		}
+	}
+}

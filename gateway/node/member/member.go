@@ -89,6 +89,7 @@ func (m *Member) Resources() catalog.Resources {
 func (m *Member) SetBudget(b placement.Budget) {
 	m.opts.Shards.Memory.SetReservations(b.Reservations)
 	m.opts.Shards.Memory.SetMaxServed(b.MaxServed)
+	m.opts.Shards.Memory.LimitGrowth(b.MaxGrowth, b.LimitsGrowth)
 	m.opts.Shards.Memory.EvictsForRepairs.Store(b.MayEvict)
 }
 

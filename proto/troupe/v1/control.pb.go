@@ -828,6 +828,8 @@ type HeartbeatAck struct {
 	Reservations  map[uint32]int64 `protobuf:"bytes,4,rep,name=reservations,proto3" json:"reservations,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	MaxServed     int64            `protobuf:"varint,5,opt,name=max_served,json=maxServed,proto3" json:"max_served,omitempty"`
 	MayEvict      bool             `protobuf:"varint,6,opt,name=may_evict,json=mayEvict,proto3" json:"may_evict,omitempty"`
+	MaxGrowth     int64            `protobuf:"zigzag64,7,opt,name=max_growth,json=maxGrowth,proto3" json:"max_growth,omitempty"`
+	LimitsGrowth  bool             `protobuf:"varint,8,opt,name=limits_growth,json=limitsGrowth,proto3" json:"limits_growth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -900,6 +902,20 @@ func (x *HeartbeatAck) GetMaxServed() int64 {
 func (x *HeartbeatAck) GetMayEvict() bool {
 	if x != nil {
 		return x.MayEvict
+	}
+	return false
+}
+
+func (x *HeartbeatAck) GetMaxGrowth() int64 {
+	if x != nil {
+		return x.MaxGrowth
+	}
+	return 0
+}
+
+func (x *HeartbeatAck) GetLimitsGrowth() bool {
+	if x != nil {
+		return x.LimitsGrowth
 	}
 	return false
 }
@@ -2254,7 +2270,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x03age\x18\x04 \x01(\x03R\x03age\x12\x12\n" +
 	"\x04keys\x18\x05 \x01(\x03R\x04keys\x12\x14\n" +
 	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\x12\x1b\n" +
-	"\tkeys_left\x18\a \x01(\x03R\bkeysLeft\"\xa8\x02\n" +
+	"\tkeys_left\x18\a \x01(\x03R\bkeysLeft\"\xec\x02\n" +
 	"\fHeartbeatAck\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1a\n" +
 	"\bresponse\x18\x02 \x01(\rR\bresponse\x12\x14\n" +
@@ -2262,7 +2278,10 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\freservations\x18\x04 \x03(\v2).troupe.v1.HeartbeatAck.ReservationsEntryR\freservations\x12\x1d\n" +
 	"\n" +
 	"max_served\x18\x05 \x01(\x03R\tmaxServed\x12\x1b\n" +
-	"\tmay_evict\x18\x06 \x01(\bR\bmayEvict\x1a?\n" +
+	"\tmay_evict\x18\x06 \x01(\bR\bmayEvict\x12\x1d\n" +
+	"\n" +
+	"max_growth\x18\a \x01(\x12R\tmaxGrowth\x12#\n" +
+	"\rlimits_growth\x18\b \x01(\bR\flimitsGrowth\x1a?\n" +
 	"\x11ReservationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x97\x02\n" +
