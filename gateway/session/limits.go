@@ -70,7 +70,8 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 	l := s.input.settings
 	s.current.outOfMemory, s.current.scriptOOM = false, ""
 	if l.MaxMemory > 0 || l.FullShards != nil {
-		if s.current.outOfMemory = s.Server.Admission.EvictAndCheckOOM(s.router.LockedShard()); s.current.outOfMemory {
+		s.current.outOfMemory = s.Server.Admission.EvictAndCheckOOM(s.router.LockedShard())
+		if s.current.outOfMemory && s.isFullWithoutKeys(s.w.routing.Now()) {
 			s.current.scriptOOM = reply.ErrOOM
 		}
 		if s.invalidations.pending.Load() {
@@ -135,9 +136,9 @@ func (s *Session) checkCoverage(info *command.Info, args [][]byte) reply.Error {
 	}
 }
 
-// checkMemory returns an OOM error if any of the command's keys is in a full shard or on a full node. For a command
-// without keys, it checks this node's memory instead. Outside a transaction, a single-key command is rejected here only
-// if its key is local and this node is full. The key's primary makes all other checks.
+// checkMemory returns an OOM error if any of the command's keys is in a full shard or on a full node. See
+// isFullWithoutKeys for a command without keys. Outside a transaction, a single-key command is rejected here only if
+// its key is local and this node is full. The key's primary makes all other checks.
 func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	controller, fullShards := s.Server.Admission, s.input.settings.FullShards
 	now := s.w.routing.Now()
@@ -156,10 +157,19 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 			return reply.ErrShardFull
 		}
 	}
-	if len(keys) == 0 && s.current.outOfMemory {
+	if len(keys) == 0 && s.isFullWithoutKeys(now) {
 		return reply.ErrOOM
 	}
 	return ""
+}
+
+// isFullWithoutKeys reports whether a command that declares no keys lacks memory. This node's memory decides, unless it
+// has only replicas. Those are always full in a cache, so a primary decides instead, which is the hub if there is one.
+func (s *Session) isFullWithoutKeys(now int64) bool {
+	if topo := s.Server.env.Topology.Load(); topo.ShardCount(topo.Self) == 0 {
+		return s.Server.Admission.PeerFullAt(topo.AssignmentOf(0).Primary, now)
+	}
+	return s.current.outOfMemory
 }
 
 // scriptCheck returns a function that checks the commands of the current script. Given a command's flags, the function
