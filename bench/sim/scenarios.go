@@ -523,7 +523,7 @@ var baseScenarios = []*Scenario{
 	},
 	{
 		Name: "checkpoints-during-unreplicated-arrivals", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always",
-		faults: []fault{afterArrivals(crashNode)}, faultCount: 1,
+		faults: []fault{afterArrivals(crashNode)}, faultCount: 1, moveTimePerByte: arrivalTimePerByte,
 	},
 	{
 		Name: "disk-lost-in-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always", faultCount: 1,

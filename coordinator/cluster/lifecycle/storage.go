@@ -193,15 +193,20 @@ func (s *Storage) LoadProgress() catalog.LoadProgress {
 	return catalog.LoadProgress{Bytes: s.loadedBytes.Load(), Total: s.bytesToLoad.Load()}
 }
 
-// storedBytes returns the size of the files in the data directory. It ignores errors, which loading reports.
+// storedBytes estimates how much a load reads: all files, and the last segment once more. It ignores errors, which
+// loading reports.
 func (s *Storage) storedBytes() (total int64) {
 	entries, _ := s.disk.ReadDir(filepath.Join(s.dir, dataDir))
+	var lastSegment int64
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil {
 			total += info.Size()
+			if filepath.Ext(e.Name()) == ".log" {
+				lastSegment = info.Size()
+			}
 		}
 	}
-	return total
+	return total + lastSegment
 }
 
 // UseReplicaAdvice tells an operator how to replace corrupt data without loss. It does not put the status command in

@@ -15,7 +15,6 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/framing"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Restored is the state that Open recovered from disk.
@@ -51,7 +50,7 @@ func Open(opts Options) (*Store, *Restored, error) {
 	}
 	files := splitAtMarks(names, bounds)
 	names = files.valid
-	if err := resyncTail(opts.FS, names, bounds); err != nil {
+	if err := resyncTail(&opts, names, bounds); err != nil {
 		return nil, nil, err
 	}
 	l, restored := &loader{opts: opts, bounds: bounds, rollbacks: newRollbacks(opts.Limits)}, &Restored{ID: id}
@@ -92,10 +91,10 @@ func (l *loader) startStore(id uint64) (*Store, error) {
 // resyncTail writes the segments again that the previous incarnation may not have synced, or whose sync may have
 // failed. It does so before they are read, because data that is only in the operating system's cache can disappear at
 // any moment. names must be sorted.
-func resyncTail(fs vfs.FS, names []string, bounds journalBounds) error {
+func resyncTail(opts *Options, names []string, bounds journalBounds) error {
 	for _, name := range slices.Backward(names) {
 		if start, ok := parseOffsetName(segmentPattern, name); ok {
-			if err := fs.Resync(name, 0); err != nil || start <= bounds.end {
+			if err := opts.FS.Resync(name, opts.reportProgress); err != nil || start <= bounds.end {
 				return err
 			}
 		}
@@ -249,7 +248,7 @@ func (l *loader) readCheckpoint(id checkpointID) (*loadedShard, error) {
 		if err := s.Apply(r.Body); err != nil {
 			return nil, corrupt(name, f.offset, err.Error())
 		}
-		if err := l.reportProgress(&r); err != nil {
+		if err := l.opts.reportProgress(int64(r.Size())); err != nil {
 			s.KS.Close()
 			return nil, err
 		}
@@ -396,7 +395,7 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 			return false, corrupt(f.name, f.offset, err.Error())
 		}
 		l.end = next.End
-		err = l.reportProgress(&next)
+		err = l.opts.reportProgress(int64(next.Size()))
 	}
 	if !errors.Is(err, errNoFrame) {
 		return false, err
@@ -483,10 +482,10 @@ func (l *loader) truncateTail(i int) error {
 	return l.opts.FS.Truncate(seg.name(), seg.size)
 }
 
-// reportProgress calls Options.Progress for a frame.
-func (l *loader) reportProgress(frame *framing.Frame) error {
-	if l.opts.Progress == nil {
+// reportProgress calls Progress if it is set.
+func (o *Options) reportProgress(bytes int64) error {
+	if o.Progress == nil {
 		return nil
 	}
-	return l.opts.Progress(int64(frame.Size()))
+	return o.Progress(bytes)
 }

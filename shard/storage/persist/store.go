@@ -55,8 +55,8 @@ type Options struct {
 	// BootID identifies the current boot of the machine. If it is set, the store syncs every write until Admit is
 	// called. If it is empty, the store cannot notice that it has lost its tail.
 	BootID string
-	// Progress, if not nil, is called with the size in bytes of each frame that Open has read, from several goroutines.
-	// It must not block. If it returns an error, so does Open.
+	// Progress, if not nil, is called with the size in bytes of each part of a file that Open has read, from several
+	// goroutines. Open reads the last segments twice. It must not block. If it returns an error, so does Open.
 	Progress func(bytes int64) error
 	// Full, if not nil, is called when the disk stops accepting the log, and again when it recovers; see Store.Full. In
 	// between, writes must be rejected before they are executed. Full must not block.

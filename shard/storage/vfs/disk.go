@@ -15,10 +15,11 @@ type Disk interface {
 	// OpenFile opens a regular file. A file can be written only at its end, so a caller that writes to a file with
 	// existing data must pass os.O_APPEND or os.O_TRUNC.
 	OpenFile(path string, flag int, perm fs.FileMode) (Handle, error)
-	// Resync writes a file's contents again, in place and from the given offset, and syncs the file. Use it for data
+	// Resync writes a file's contents again, in place, and syncs the file. Use it for data
 	// that an earlier process may have failed to sync. Linux keeps such data readable but marks it as clean, so a plain
-	// sync would succeed without writing it.
-	Resync(path string, offset int64) error
+	// sync would succeed without writing it. progress receives the size of each part that has been written, and an
+	// error from it ends the call.
+	Resync(path string, progress func(bytes int64) error) error
 	CreateTemp(dir, pattern string) (Handle, error)
 	Stat(path string) (fs.FileInfo, error)
 	ReadDir(path string) ([]fs.DirEntry, error)

@@ -27,8 +27,8 @@ type FS interface {
 	Remove(name string) error
 	// Truncate shortens a file to size bytes and makes the change durable.
 	Truncate(name string, size int64) error
-	// Resync makes a file durable from the given offset, even if an earlier sync has failed; see Disk.Resync.
-	Resync(name string, offset int64) error
+	// Resync makes a file durable, even if an earlier sync has failed; see Disk.Resync.
+	Resync(name string, progress func(bytes int64) error) error
 	// SyncDir makes creations, renames and removals durable.
 	SyncDir() error
 }
@@ -215,8 +215,8 @@ func (d directory) Truncate(name string, size int64) error {
 }
 
 // Resync implements FS.
-func (d directory) Resync(name string, offset int64) error {
-	return d.disk.Resync(d.path(name), offset)
+func (d directory) Resync(name string, progress func(bytes int64) error) error {
+	return d.disk.Resync(d.path(name), progress)
 }
 
 // SyncDir implements FS.

@@ -116,7 +116,7 @@ func (p *process) OpenFile(path string, flag int, perm fs.FileMode) (Handle, err
 }
 
 // Resync implements Disk.
-func (p *process) Resync(path string, offset int64) error {
+func (p *process) Resync(path string, progress func(bytes int64) error) error {
 	f, err := p.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -127,8 +127,8 @@ func (p *process) Resync(path string, offset int64) error {
 	}
 	h := f.(*memHandle)
 	return h.use("sync", func() error {
-		h.file.failed = h.file.failedBefore(int(offset))
-		return nil
+		h.file.failed = nil
+		return progress(h.file.size())
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 )
 
@@ -60,13 +59,38 @@ func (OS) SyncDir(path string) error {
 }
 
 // Resync implements Disk.
-func (OS) Resync(path string, offset int64) error {
+func (OS) Resync(path string, progress func(bytes int64) error) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	if _, err = io.Copy(io.NewOffsetWriter(f, offset), io.NewSectionReader(f, offset, math.MaxInt64)); err == nil {
-		err = f.Sync()
+	return errors.Join(rewrite(f, progress), f.Close())
+}
+
+const (
+	// Resync reports its progress every resyncChunkBytes, and syncs every resyncSyncBytes so that no sync takes long.
+	resyncChunkBytes = 1 << 20
+	resyncSyncBytes  = 16 * resyncChunkBytes
+)
+
+// rewrite implements Resync for an open file.
+func rewrite(f *os.File, progress func(bytes int64) error) error {
+	buf := make([]byte, resyncChunkBytes)
+	for offset := int64(0); ; {
+		n, err := f.ReadAt(buf, offset)
+		isLast := errors.Is(err, io.EOF)
+		if err == nil || isLast {
+			_, err = f.WriteAt(buf[:n], offset)
+		}
+		offset += int64(n)
+		if err == nil && (isLast || offset%resyncSyncBytes == 0) {
+			err = f.Sync()
+		}
+		if err == nil {
+			err = progress(int64(n))
+		}
+		if err != nil || isLast {
+			return err
+		}
 	}
-	return errors.Join(err, f.Close())
 }

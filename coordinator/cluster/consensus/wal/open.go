@@ -72,7 +72,7 @@ func (l *Log) resume(size int64) (err error) {
 	}
 	// The records have been replayed, so they must be durable even if the previous process failed to sync them, or to
 	// sync the renaming of the file.
-	if err := l.dir.Resync(fileName, 0); err != nil {
+	if err := l.dir.Resync(fileName, func(int64) error { return nil }); err != nil {
 		return err
 	}
 	if err := l.dir.SyncDir(); err != nil {
