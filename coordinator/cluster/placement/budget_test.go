@@ -61,3 +61,20 @@ func TestFullHubGetsOneReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestDenseClusterLeavesSmallNode(t *testing.T) {
+	for name, tc := range map[string]struct {
+		members []Member
+		want    topology.MemberSet
+	}{
+		"small replica":       {limited(300, 100, 300), set(1, 3)},
+		"small hub":           {limited(100, 300, 300), set(2, 3)},
+		"only one large node": {limited(100, 100, 300), set(1, 2)},
+	} {
+		c := placed(2, tc.members, slices.Repeat([]topology.MemberSet{set(1, 2)}, 10)...)
+		c.Dense = true
+		if s := c.after(c.Gather()...).Shards[0]; s.Primary != tc.want[0] || s.Replicas != set(tc.want[1]) {
+			t.Errorf("%s: the shard is on %d and %v", name, s.Primary, s.Replicas.Members())
+		}
+	}
+}

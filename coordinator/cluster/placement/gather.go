@@ -38,10 +38,21 @@ func (l layout) equals(other layout) bool {
 		!slices.ContainsFunc(l, func(n *node) bool { return !other.has(n) })
 }
 
-// hubLayout returns the layout that all shards of a dense cluster should have. It is empty if no node stays.
-func (p *planner) hubLayout() (l layout) {
+// hubLayout returns the layout that all shards of a dense cluster should have. It is empty if no node stays. It gives
+// up a node that is nearly full only if all copies then have room, because a larger hub would outgrow such a replica.
+func (p *planner) hubLayout() layout {
+	best, roomy := p.densestLayout(func(*node) bool { return true }), p.densestLayout(p.hasRoomForAll)
+	if len(best) > 0 && len(roomy) == len(best) && p.allFlaws(roomy) <= p.allFlaws(best) &&
+		(roomy.primary().Persistent || !best.primary().Persistent) {
+		return roomy
+	}
+	return best
+}
+
+// densestLayout fills as many places as possible with eligible nodes.
+func (p *planner) densestLayout(eligible func(*node) bool) (l layout) {
 	for range min(p.copies, len(p.byPrimaryLoad)) {
-		l = append(l, p.densest(l, func(n *node) bool { return !l.has(n) })...)
+		l = append(l, p.densest(l, func(n *node) bool { return !l.has(n) && eligible(n) })...)
 	}
 	return l
 }
@@ -77,8 +88,13 @@ func (p *planner) canGatherOn(l layout) bool {
 
 // canHoldAll reports whether n has all shards already, or has room for them.
 func (p *planner) canHoldAll(n *node) bool {
-	return n.held.slots == p.total.slots ||
-		!n.DiskFull && (n.hubCapacity() == 0 || float64(p.total.load) <= balancedFill*float64(n.hubCapacity()))
+	return n.held.slots == p.total.slots || p.hasRoomForAll(n)
+}
+
+// hasRoomForAll reports whether all shards fit on n with room to spare.
+func (p *planner) hasRoomForAll(n *node) bool {
+	return !n.DiskFull && !n.Unmeasured &&
+		(n.hubCapacity() == 0 || float64(p.total.load) <= balancedFill*float64(n.hubCapacity()))
 }
 
 // hubCapacity returns how much data n can hold as the hub or its replica, or 0 if that is unknown.

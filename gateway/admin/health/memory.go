@@ -15,8 +15,6 @@ import (
 // checkOutOfMemory reports the nodes that are refusing writes because they have reached maxmemory.
 func checkOutOfMemory(c *Cluster) *Finding {
 	full := c.nodesReporting(func(v *stats.Vitals) bool { return v.Memory.Exhausted })
-	// A node that has only replicas can evict nothing, but it has no writes to refuse either.
-	full = slices.DeleteFunc(full, func(n *control.NodeStatus) bool { return n.Shards == 0 })
 	if len(full) == 0 {
 		return nil
 	}
@@ -24,9 +22,6 @@ func checkOutOfMemory(c *Cluster) *Finding {
 		Summary: namesAre(full) + " out of memory and refusing writes.",
 		Detail: "Writes that need memory there fail with an OOM error, because maxmemory is reached and no key can " +
 			"be evicted. Reads and deletions still work. Raise maxmemory, delete keys, or add a node."}
-	if len(c.Status.Nodes) > 1 && full[0].Number == c.Status.Placement.Hub {
-		f.Detail += " While placement is dense, larger nodes help only once you drain the hub and its replicas."
-	}
 	return f.about(full...)
 }
 

@@ -148,7 +148,10 @@ func denseCaveat(p *control.PlacementStatus, name string) string {
 	case aboutMemory && p.SpreadsAt() > 0:
 		return fmt.Sprintf(" The cluster is dense, and begins to use its other nodes when the hub is %d%% full.",
 			placement.SpreadPercent)
-	case aboutMemory && p.Is(placement.SetDense, placement.NoRoom), name == "disk":
+	case aboutMemory && p.Is(placement.SetDense):
+		return " The cluster is dense, so other nodes take over keys only if you set placement to sparse, or if " +
+			"there is a larger node for the hub and for each of its replicas."
+	case aboutMemory && p.Is(placement.NoRoom), name == "disk":
 		return " The cluster is dense, so other nodes take over keys only if you set placement to sparse."
 	}
 	return ""

@@ -272,7 +272,7 @@ func (rp *Reporter) memoryVitals() stats.MemoryVitals {
 	v := stats.MemoryVitals{
 		MaxMemory: srv.Admission.Limits().MaxMemory, Policy: rp.Settings.Value("maxmemory-policy"),
 		Container: rp.Memory.ContainerLimit(), Resident: process.Sample().resident,
-		Exhausted: srv.Shards.Memory.Exhausted(&srv.Shards.Config().Eviction),
+		Exhausted: refusesWrites(srv),
 	}
 	topo := srv.Topology.Load()
 	for i, h := range srv.Shards.All() {
@@ -321,4 +321,10 @@ func heavySlot(p keyspace.SplitPoint) *stats.HeavySlot {
 		return nil
 	}
 	return &stats.HeavySlot{Slot: p.HotSlot, Share: p.HotShare, Key: p.HotKey}
+}
+
+// refusesWrites reports whether the node is out of memory. A node that has only replicas has no writes to refuse.
+func refusesWrites(srv *session.Server) bool {
+	topo := srv.Topology.Load()
+	return srv.Shards.Memory.Exhausted(&srv.Shards.Config().Eviction) && topo.ShardCount(topo.Self) > 0
 }
