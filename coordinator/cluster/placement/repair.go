@@ -111,9 +111,13 @@ const (
 func (p *planner) evacuate(s *shard) Step {
 	from := s.at.primary()
 	needsDisk := from.Persistent && p.hasOtherDisk(from)
+	// A shard that a replica can take over must not use up the room that a partial repair leaves for writes.
+	leavesRoom := p.allowance == leavingRoom && slices.ContainsFunc(s.at.replicas(), func(n *node) bool {
+		return n.accepts() && (n.Persistent || !needsDisk)
+	})
 	for tolerated := 0; tolerated < noRoom || from.Forced && tolerated < 2*noRoom; tolerated++ {
 		eligible := func(n *node) bool {
-			fits := !n.DiskFull && (s.isOn(n) || !n.lacks(s.load))
+			fits := !n.DiskFull && (s.isOn(n) || !n.lacks(s.load) && (!leavesRoom || p.hasRoom(n, s.load)))
 			return n.State == topology.Up && !n.Restarting &&
 				(n.Persistent || !needsDisk && tolerated&noDisk != 0) &&
 				(!from.avoids(n) || tolerated&unreachable != 0) && (fits || tolerated&noRoom != 0)
