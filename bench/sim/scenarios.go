@@ -727,6 +727,7 @@ var baseScenarios = []*Scenario{
 	{
 		Name: "full-coverage", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{loseFullCoverage}, clients: 4, faultCount: 1,
+		workloads: history.DefaultWorkloads(), // The scripts of the others catch the refusal with redis.pcall.
 	},
 	{
 		Name: "safe-shutdown", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{terminateSafelyWithoutQuorum},
