@@ -308,7 +308,7 @@ func (s *State) applyDown(e *troupev1.CatalogDown) Result {
 	}
 	s.setKeyCounts(m.Number, e.GetKeys())
 	// The nodes of a stopped cluster do not start at the same instant, and a late one must keep its replicas.
-	m.Restarting = m.Restarting || m.stopping() && m.DiskID != 0 && !m.Leaving
+	m.Restarting = m.Restarting || m.Stop == topology.StopConfirmed && m.DiskID != 0 && !m.Leaving
 	m.setState(true, e.GetAt(), s.epoch+1)
 	return changed()
 }
