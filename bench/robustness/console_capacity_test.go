@@ -30,7 +30,7 @@ func TestConsoleShowsCapacityAndRepair(t *testing.T) {
 
 	page := openTab(t, large.consoleURL())
 	page.open("cluster")
-	page.awaitText("#banner", "The cluster is healthy")
+	page.awaitText("#banner", "The data would not fit without")
 	page.awaitText(".card", "more data before")
 	page.awaitText(".node-stats", "9% of capacity")
 	page.checkLayout("unequal-nodes")
