@@ -36,6 +36,17 @@ func TestConsoleShowsCapacityAndRepair(t *testing.T) {
 	page.checkLayout("unequal-nodes")
 
 	victim.kill()
+	c.await("the part of the repair that fits", func() string {
+		st := large.mustStatus()
+		pending := memberOf(st, victim.name).Shards + len(st.Planned)
+		for _, s := range st.Shards {
+			pending += len(s.Syncing)
+		}
+		if pending > 0 {
+			return "the repair is still running"
+		}
+		return ""
+	})
 	page.awaitText(".card", "no room for the missing replicas")
 	page.checkLayout("no-room")
 	large.expectCLI("status", 0, "no room for the missing replicas")
