@@ -107,7 +107,7 @@ func (r *operationsRun) measureTroupe(ctx context.Context) error {
 	return nil
 }
 
-// gateway returns the server to which the clients connect. Operations on a single node affect another one.
+// gateway returns the server to which the clients connect. Operations on a single node never choose this server.
 func (r *operationsRun) gateway() target.Endpoint { return r.nodes.cluster.Endpoints()[0] }
 
 // newest returns the server that was started last.

@@ -36,7 +36,7 @@ func (ks *Keyspace) WillSplicePart(obj SplicedObject, name []byte, offset int, r
 	}
 }
 
-// restoreSplice applies an entry that WillSplicePart has made.
+// restoreSplice undoes a splice by putting back the bytes that WillSplicePart saved in u.
 func (j *Journal) restoreSplice(u *undoEntry) {
 	name, removed := j.nameAndValue(u)
 	if !j.elements[u.clock].(SplicedObject).Splice(name, Splice{int(u.expiry), int(u.hash), removed}) {

@@ -35,7 +35,7 @@ type Header struct {
 	MergedLen    int
 	MergedWeight int64
 	Compressions int64 // how often the digest has been compressed
-	// Checksum covers the encoded centroids, so that a header alone tells whether a digest has changed.
+	// Checksum covers the encoded centroids, so that comparing headers is enough to detect a change.
 	Checksum uint64
 }
 

@@ -244,7 +244,7 @@ func (pl *plan) carryOut(p *Pages) {
 	}
 }
 
-// planned records that the plan stands for the change of the paged value v, and appends v as a placeholder.
+// planned appends the paged value v unchanged, and records b.plan as the edit that is still to be applied to it.
 func (b *Builder) planned(v Value) {
 	b.pages.plan = b.plan
 	b.Value(v)
