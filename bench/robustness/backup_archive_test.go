@@ -2,6 +2,7 @@ package robustness
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -106,8 +107,8 @@ func (l *ledger) checkRestore(into *node, args ...string) (point, firstLost time
 	conn := dial(l.t, into.addr())
 	defer conn.Close()
 	get := func(key string) int {
-		v, err := conn.Do(waitTimeout, "INCRBY", key, "0")
-		n, parseErr := strconv.Atoi(string(v.Text))
+		v, err := conn.Do(waitTimeout, "GET", key)
+		n, parseErr := strconv.Atoi(cmp.Or(string(v.Text), "0"))
 		if err != nil || parseErr != nil {
 			l.t.Fatalf("%s: %s %v", key, v.Format(), err)
 		}
