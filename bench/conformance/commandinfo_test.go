@@ -34,6 +34,7 @@ var allowedInfoDifferences = map[string]string{
 	"troupe":                  "Troupe only",
 	"troupe|acknowledge-loss": "Troupe only",
 	"troupe|key-pattern":      "Troupe only",
+	"troupe|backup":           "Troupe only",
 	"troupe|diagnose":         "Troupe only",
 	"troupe|drain":            "Troupe only",
 	"troupe|stats":            "Troupe only",

@@ -21,6 +21,7 @@ var uncoveredCommands = map[string]string{
 	"troupe|stats":            "Troupe only; has its own unit test",
 	"troupe|remove":           "Troupe only; has its own unit test",
 	"troupe|help":             "Troupe only; has its own unit test",
+	"troupe|backup":           "Troupe only; tested in gateway/backup",
 	"troupe|diagnose":         "Troupe only; tested in bench/robustness",
 	"troupe|import":           "Troupe only; tested in bench/robustness",
 	"troupe|move":             "Troupe only; has its own unit test",

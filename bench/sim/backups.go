@@ -42,7 +42,7 @@ func withBackups(scenarios []*Scenario, names ...string) []*Scenario {
 
 // checkBackups fails the run unless backups have continued, and their points show what the clients saw.
 func (c *cluster) checkBackups(l *ledger) {
-	c.store.repair()
+	c.store.setRepaired(true)
 	a := archive.New(&c.store.objects)
 	latest, ok := c.awaitFinalPoint(a)
 	if !ok {

@@ -139,7 +139,11 @@ func (c *cluster) runWorkload(o Options) error {
 	if ledger != nil && c.journal.err() == nil {
 		c.checkBackups(ledger)
 	}
-	if standby != nil && c.journal.err() == nil {
+	switch {
+	case standby == nil || c.journal.err() != nil:
+	case c.scenario.newOwners:
+		standby.changeOwners(ledger)
+	default:
 		standby.failOver()
 	}
 	return errors.Join(err, saveHistory(h, filepath.Join(o.Dir, HistoryFile)))

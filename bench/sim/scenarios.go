@@ -32,6 +32,7 @@ type Scenario struct {
 	strictOrder  bool               // pipeline-order is strict
 	backups      bool               // see withBackups
 	standby      bool               // see withStandby
+	newOwners    bool               // see withOwnerChanges
 	keyPatterns  []string           // the cluster's initial key patterns
 	refusals     []string           // see history.CheckOptions
 	// zones and maxMemory hold each machine's --zone and --maxmemory, in the order in which the machines are created:
@@ -108,9 +109,11 @@ var Scenarios = withModules(
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
 	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")
 
-var denseScenarios = withDense(standbyScenarios,
+var denseScenarios = withDense(ownerScenarios,
 	"crashes", "partitions", "moves", "stalls", "witness", "disks", "restarts", "replication-factor-3", "power-loss",
 	"blackouts", "splits-on-disk", "spread-crashes", "backups-restarts", "standby-crashes")
+
+var ownerScenarios = withOwnerChanges(standbyScenarios, "crashes", "partitions", "stalls", "restarts", "blackouts")
 
 var standbyScenarios = withStandby(backupScenarios,
 	"crashes", "partitions", "moves", "stalls", "witness", "restarts", "coordinator-crashes", "in-doubt",

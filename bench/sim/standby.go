@@ -31,8 +31,7 @@ func withStandby(scenarios []*Scenario, names ...string) []*Scenario {
 	return scenarios
 }
 
-// standbyCluster is a cluster that follows the archive of another. It has the same name and backup-url, so it would
-// take the archive over if it were not a standby.
+// standbyCluster is a cluster that follows the archive of another. It has the same name and backup-url.
 type standbyCluster struct {
 	*cluster
 	source      *cluster
@@ -136,10 +135,6 @@ func (s *standbyCluster) failOver() {
 	for _, m := range s.source.running() {
 		s.source.crash(m)
 	}
-	awaitsTakeover := s.random.IntN(4) == 0 // This costs as much CPU as the rest of the run.
-	if awaitsTakeover {
-		time.Sleep(takeoverTime)
-	}
 	time.Sleep(5 * time.Second) // A request of the source may take effect late.
 	last, err := a.Latest(ctx)
 	var promotion standby.Promotion
@@ -154,15 +149,11 @@ func (s *standbyCluster) failOver() {
 	}
 	if err != nil {
 		s.journal.fail(err)
-	} else if promoted && awaitsTakeover {
+	} else if promoted {
 		s.insist(s.running()[0], "SET", entryKey(ledgerWriters, 0), "1")
-		time.Sleep(takeoverTime)
 		s.awaitFinalPoint(a)
 	}
 }
-
-// takeoverTime is longer than a cluster waits before it takes over an archive that has no new manifests.
-const takeoverTime = 70 * time.Second
 
 // checkPromotion compares a promoted standby with the archive, whose newest manifest before the promotion was last.
 func (s *standbyCluster) checkPromotion(a *archive.Archive, last *archive.Manifest, p standby.Promotion) error {

@@ -58,10 +58,10 @@ func (s *store) nextFate() (fate, time.Duration) {
 	return succeeds, latency
 }
 
-func (s *store) repair() {
+func (s *store) setRepaired(repaired bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.repaired = true
+	s.repaired = repaired
 }
 
 func (s *store) createdAt(name string) time.Time {

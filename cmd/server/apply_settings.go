@@ -57,8 +57,8 @@ func (n *Node) applySettings(s *config.Snapshot, level *slog.LevelVar) {
 
 // applyUpstream puts a change of the cluster's import or standby into effect.
 func (n *Node) applyUpstream(before, after upstreamstate.Record) {
-	n.Settings.SetUpstream(after.Upstream)
-	if after.Upstream != nil && (before.Upstream == nil || after.Upstream.IsLoading()) {
+	n.Settings.SetUpstream(after.Upstream, after.Superseded)
+	if after.Superseded || after.Upstream != nil && (before.Upstream == nil || after.Upstream.IsLoading()) {
 		n.Server.UnblockForImport()
 	}
 	n.upstream.Changed(after)

@@ -154,13 +154,13 @@ func (n *Node) assembleServices(cfg *Config) {
 		Snapshots: n.snapshots, Started: n.Server.Started, Storage: n.storage,
 		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
 	})
-	n.Archiver = n.newArchiver(cfg)
-	env.OnFlushAll, env.BeginFlush = n.onFlushAll, n.audit.FlushRecorder(n.Archiver)
-	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.UpstreamState = upstreamstate.NewStore(upstreamstate.Options{
 		Membership: &n.membership, Peers: n.peers, DownPeersFencedIn: n.Server.DownPeersFencedIn,
 		Changed: n.applyUpstream,
 	})
+	n.Archiver = n.newArchiver(cfg)
+	env.OnFlushAll, env.BeginFlush = n.onFlushAll, n.audit.FlushRecorder(n.Archiver)
+	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Options{
 		System: n.Coordinator.System, Network: cfg.Network, Backups: n.Archiver, State: n.UpstreamState,
 		Server: n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,

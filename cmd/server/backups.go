@@ -14,12 +14,9 @@ func (n *Node) newArchiver(cfg *Config) *archiver.Service {
 		System: n.Coordinator.System, Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
 		Shards: n.Coordinator.Shards, Log: n.storage.Log(), ClusterName: cfg.Cluster.Cluster, OpenStore: cfg.OpenStore,
 		Fenced: n.Server.Lease.Fenced, CommandCount: n.CommandCount, State: n.archivedState,
-		Following: n.following, Loading: n.loadingImport,
+		Upstream: n.UpstreamState, Loading: n.loadingImport,
 	})
 }
-
-// following reports whether the cluster's keys come from elsewhere.
-func (n *Node) following() bool { return n.Server.Admission.Limits().Replication.Upstream != nil }
 
 // loadingImport reports whether an import or a standby has loaded only some of its keys.
 func (n *Node) loadingImport() bool { return n.Server.Admission.Limits().Upstream.IsLoading() }

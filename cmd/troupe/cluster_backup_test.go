@@ -59,7 +59,7 @@ func TestBackupsAreVisible(t *testing.T) {
 
 	second, c := start()
 	enable(c, "fenced")
-	expect(statusOf(t, second), "may not write to its backup archive",
+	expect(statusOf(t, second), "Nothing is being backed up",
 		"fenced; the archive has the restore points of another cluster")
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,7 +13,8 @@ import (
 
 func TestStandbyCommands(t *testing.T) {
 	dir := t.TempDir() // It is removed after the nodes have stopped.
-	source := servertest.Dial(t, servertest.Start(t))
+	sourceNode := servertest.Start(t)
+	source := servertest.Dial(t, sourceNode)
 	node := servertest.Start(t, func(cfg *server.Config) { cfg.Console.Port = 9121 }) // or the next free port
 	source.Expect("SET k v", "+OK")
 	source.Expect("CONFIG SET backup-interval 100ms backup-url "+dir, "+OK")
@@ -39,7 +41,57 @@ func TestStandbyCommands(t *testing.T) {
 	}
 	expect("already a standby(.|\n)*--yes", "standby", "start", dir)
 	expect("--yes", "standby", "reset")
-	expect("^Promoted at restore point "+point+`\. Clients can write\.\n$`, "standby", "promote")
+	expect("source may still be running(.|\n)*--yes", "standby", "promote")
+	expect("^Promoted at restore point "+point+`\. Clients can write\.\n.*a drill`, "standby", "promote", "--drill")
 	servertest.Dial(t, node).Expect("APPEND k w", ":2")
-	expect("^error: the cluster has keys", "standby", "start", dir)
+	expect("will be replaced(.|\n)*--yes", "standby", "start", dir)
+	expect("Clients can read", "standby", "start", dir, "--yes")
+	expect("now owns the archive(.|\n)*no backups until", "standby", "promote", "--yes")
+	servertest.Dial(t, node).Expect("GET k", `"v"`)
+
+	source.Do("SET k late") // The source reads the archive once it fails to add this change.
+	status := fmt.Sprint("troupe cluster status --port ", sourceNode.Addr().Port)
+	awaitOutput(t, status, "Writes are refused")
+	confirmSuggestion(t, status, "troupe backup allow-writes")
+	source.Expect("SET k allowed", "+OK")
+}
+
+// confirmSuggestion runs the command with the given prefix that line suggests. That command must need --yes.
+func confirmSuggestion(t *testing.T, line, prefix string) {
+	t.Helper()
+	out, err := runAsUser(t, line)
+	match := regexp.MustCompile("`(" + prefix + "[^`]*)`").FindStringSubmatch(out)
+	if match == nil {
+		t.Fatalf("%s does not suggest %s:\n%s%v", line, prefix, out, err)
+	}
+	if _, err := runAsUser(t, match[1]); err == nil {
+		t.Errorf("%s needs no confirmation", match[1])
+	}
+	runSuggestion(t, match[1]+" --yes")
+}
+
+// TestRecoveryFromTotalLoss follows the advice of a new cluster that finds the archive of its predecessor.
+func TestRecoveryFromTotalLoss(t *testing.T) {
+	dir := t.TempDir()
+	start := func(write string) (*server.Node, *servertest.Client, string) {
+		node := servertest.Start(t)
+		c := servertest.Dial(t, node)
+		c.Expect(write, "+OK")
+		c.Expect("CONFIG SET backup-interval 100ms backup-url "+dir, "+OK")
+		return node, c, fmt.Sprint(" --port ", node.Addr().Port)
+	}
+	lost, _, _ := start("SET old 1")
+	awaitOutput(t, "troupe backup list "+dir, "Restorable")
+	lost.Archiver.Stop()
+
+	_, c, port := start("SET new 1")
+	followSuggestion(t, "troupe cluster status"+port, "troupe restore", "troupe backup take-over")
+	c.Expect("EXISTS old new", ":2")
+	restore := "troupe restore " + dir + " --merge" + port
+	confirmSuggestion(t, restore, "troupe backup take-over")
+	awaitOutput(t, "troupe cluster status"+port, "running; the newest")
+	if _, err := runAsUser(t, restore); !strings.Contains(fmt.Sprint(err), "so choose a point") {
+		t.Errorf("a restore across the takeover returned %v", err)
+	}
+	runSuggestion(t, restore+" --at 0s")
 }

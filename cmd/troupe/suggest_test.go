@@ -149,7 +149,7 @@ func TestSuggestedCommands(t *testing.T) {
 		"resume %s %s", "resume n2 "+flags, "resume %s", "resume n2",
 		"remove %s %s", "remove n2 "+flags, "%[4]s", flags, "--host HOST --port PORT", flags,
 		"--host %s --port %d", flags, "--slots %s", "--slots 0-1023",
-		"unset %s", "unset timeout", "SETTING", "timeout",
+		"unset %s", "unset timeout", "SETTING", "timeout", "allow-writes", "allow-writes --yes",
 		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
 		"shrink N", "shrink 2", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
 		"--at %s --replace", "--at 0s --replace --yes",
@@ -166,7 +166,8 @@ func TestSuggestedCommands(t *testing.T) {
 		"--gossip-port %d --console-port 0 --requirepass %s --shards 2 --cluster standby",
 		ports[8], ports[9], suggestPassword)
 	standbyOut.await(t, "Stop:")
-	forStandby := strings.NewReplacer(flags, "", "backups", archiveDir, "reset", "reset --yes")
+	forStandby := strings.NewReplacer(flags, "", "backups", archiveDir, "reset", "reset --yes",
+		"promote", "promote --drill")
 	for _, line := range commands {
 		line, to := placeholders.Replace(line), target
 		if !parseSuggestion(t, line) {

@@ -40,6 +40,7 @@ type standbyFixture struct {
 type faultyStore struct {
 	objectstore.Store
 	down      atomic.Bool
+	readOnly  atomic.Bool
 	basesDown atomic.Bool
 	loads     atomic.Int64
 }
@@ -55,6 +56,13 @@ func (s *faultyStore) Get(ctx context.Context, name string) ([]byte, error) {
 		s.loads.Add(1)
 	}
 	return s.Store.Get(ctx, name)
+}
+
+func (s *faultyStore) Create(ctx context.Context, name string, data []byte) error {
+	if s.down.Load() || s.readOnly.Load() {
+		return errUnreachable
+	}
+	return s.Store.Create(ctx, name, data)
 }
 
 func must[T any](v T, err error) T {
@@ -93,7 +101,7 @@ func (f *standbyFixture) await(check func() error) {
 	}
 }
 
-func decode[T any](t *testing.T, reply string) (v *T) {
+func decode[T any](t testing.TB, reply string) (v *T) {
 	t.Helper()
 	text, err := strconv.Unquote(reply)
 	if err != nil || json.Unmarshal([]byte(text), &v) != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
-	"github.com/troupedb/troupe/gateway/node/upstreamstate"
+	"github.com/troupedb/troupe/gateway/backup/standby"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
@@ -37,31 +37,40 @@ func startSimulated(t *testing.T, store objectstore.Store) *fixture {
 	return &fixture{Client: client, node: node, archive: archive.New(store)}
 }
 
-// TestTakeover verifies that a second cluster is fenced while the owner is alive, and continues the archive afterwards.
+// ownerID returns the owner ID of the archive.
+func (f *fixture) ownerID() string { return must(f.archive.Latest(f.T.Context())).OwnerID() }
+
+// expectCondition lets the node read the archive, and checks the state of its backups.
+func (f *fixture) expectCondition(want rounds.Condition) {
+	f.T.Helper()
+	time.Sleep(20 * time.Second)
+	if st := f.node.Archiver.Status(); st.Condition != want {
+		f.T.Errorf("the status is %+v, want the condition %v", st, want)
+	}
+}
+
+// TestTakeover verifies that an archive changes its owner only by a command that names that owner.
 func TestTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &objectstoretest.Memory{}
 		first := startSimulated(t, store)
 		first.Expect("SET old 1", "+OK")
 		before, _ := first.awaitKey("old")
-
-		second := startSimulated(t, store)
-		second.Expect("SET new 1", "+OK")
-		// An abandoned restore leaves this record behind, which must not count as an import in progress.
-		if _, err := second.node.UpstreamState.Swap(t.Context(), upstreamstate.Record{AbandonedID: "id"}); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(3 * time.Minute)
-		if st := second.node.Archiver.Status(); st.Condition != rounds.Fenced || st.BacklogBytes > 0 {
-			t.Errorf("while the owner is alive, the second node has the status %+v", st)
-		}
-		if st := first.node.Archiver.Status(); st.Condition != rounds.Running || st.Behind {
-			t.Errorf("the idle owner has the status %+v", st)
-		}
-
 		first.SendArgs("CONFIG", "SET", "backup-url", "")
 		first.Read()
-		time.Sleep(time.Minute)
+
+		readOnly := &faultyStore{Store: store}
+		readOnly.readOnly.Store(true)
+		second := startSimulated(t, readOnly)
+		second.Expect("SET new 1", "+OK")
+		time.Sleep(3 * time.Minute)
+		second.expectCondition(rounds.Fenced)
+		readOnly.readOnly.Store(false)
+
+		second.Match("TROUPE BACKUP TAKE-OVER 12345678", "nothing was changed")
+		takeOver := "TROUPE BACKUP TAKE-OVER " + first.ownerID()
+		second.Expect(takeOver, "+OK")
+		second.Expect(takeOver, "+OK")
 		after, keys := second.awaitKey("new")
 		found, err := second.archive.PointAt(t.Context(), after.Manifest, before.Manifest.Time)
 		if keys["old"] || err != nil || found.Number != before.Manifest.Number {
@@ -69,12 +78,97 @@ func TestTakeover(t *testing.T) {
 		}
 
 		first.Expect("CONFIG SET backup-url /archive", "+OK")
-		second.SendArgs("CONFIG", "SET", "backup-url", "")
-		second.Read()
-		time.Sleep(3 * time.Minute)
-		if st := first.node.Archiver.Status(); st.Condition != rounds.Fenced || !st.Behind {
-			t.Errorf("the former owner has the status %+v", st)
+		first.expectCondition(rounds.Fenced)
+		first.Expect("SET later 1", "+OK")
+		first.Expect("TROUPE BACKUP TAKE-OVER "+first.ownerID(), "+OK")
+		first.awaitKey("later")
+		second.Match(takeOver, "nothing was changed")
+		second.expectCondition(rounds.Fenced)
+	})
+}
+
+// follow makes the node a standby, and waits until it has the given key.
+func (f *fixture) follow(key string) {
+	f.T.Helper()
+	f.Match("TROUPE STANDBY START /archive REPLACE", "phase")
+	f.eventually("the standby's key", func() bool { return f.Do("EXISTS "+key) == ":1" })
+}
+
+func (f *fixture) promote(options string) *standby.Promotion {
+	return decode[standby.Promotion](f.T, f.Do("TROUPE STANDBY PROMOTE "+options))
+}
+
+// TestFailoverAndBack covers a drill, a promotion that fences an idle source, and the way back.
+func TestFailoverAndBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &objectstoretest.Memory{}
+		first := startSimulated(t, store)
+		first.Expect("SET old 1", "+OK")
+		first.awaitKey("old")
+		first.Expect("CONFIG SET backup-interval 1h", "+OK")
+		second := startSimulated(t, store)
+		second.follow("old")
+		second.Match("TROUPE BACKUP TAKE-OVER "+first.ownerID(), "is a standby")
+		if p := second.promote("DRILL"); p.Fenced || p.Pending {
+			t.Errorf("the drill returned %+v", p)
 		}
+		second.Expect("RENAME old drill", "+OK")
+		second.expectCondition(rounds.Fenced)
+		first.expectCondition(rounds.Running)
+
+		second.follow("old")
+		if p := second.promote(""); !p.Fenced || p.Incomplete != "" {
+			t.Errorf("the promotion returned %+v", p)
+		}
+		second.Expect("SET new 1", "+OK")
+		second.awaitKey("new")
+		first.expectCondition(rounds.Fenced)
+		first.Expect("GET old", `"1"`)
+		for _, write := range []string{"DEL old", "FLUSHALL", "EVAL redis.call('SET','k',1) 0", "TROUPE IMPORT FILES"} {
+			first.Match(write, "standby has been promoted")
+		}
+
+		first.follow("new")
+		first.promote("")
+		first.Expect("CONFIG SET backup-interval 2s", "+OK")
+		first.Expect("SET last 1", "+OK")
+		if _, keys := first.awaitKey("last"); len(keys) != 3 {
+			t.Errorf("after the failback, the point has the keys %v", keys)
+		}
+		second.expectCondition(rounds.Fenced)
+		second.Match("SET k 1", "^-READONLY")
+		second.Expect("TROUPE BACKUP TAKE-OVER "+first.ownerID(), "+OK")
+		second.Expect("SET k 1", "+OK")
+	})
+}
+
+// TestPromotionIsRecordedLater covers a store that the standby cannot write to, and that the source then cannot reach.
+func TestPromotionIsRecordedLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		objects := &objectstoretest.Memory{}
+		sourceStore, store := &faultyStore{Store: objects}, &faultyStore{Store: objects}
+		source := startSimulated(t, sourceStore)
+		source.Expect("SET k 1", "+OK")
+		source.awaitKey("k")
+		store.readOnly.Store(true)
+		promoted := startSimulated(t, store)
+		promoted.follow("k")
+		if p := promoted.promote(""); p.Fenced || !p.Pending || p.NotFenced == "" {
+			t.Errorf("the promotion returned %+v", p)
+		}
+		promoted.Expect("SET new 1", "+OK")
+		source.expectCondition(rounds.Running)
+		store.readOnly.Store(false)
+		promoted.awaitKey("new")
+		source.expectCondition(rounds.Fenced)
+
+		sourceStore.down.Store(true)
+		source.expectCondition(rounds.Fenced)
+		source.Match("SET k 2", "^-READONLY")
+		source.Expect("TROUPE BACKUP ALLOW-WRITES", "+OK")
+		sourceStore.down.Store(false)
+		source.expectCondition(rounds.Fenced)
+		source.Expect("SET k 2", "+OK")
 	})
 }
 

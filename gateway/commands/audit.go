@@ -50,6 +50,7 @@ var auditedCommands = map[string]describer{
 	"sync":           describeArgs,
 	"replicaof":      describeArgs,
 	"slaveof":        describeArgs,
+	"troupe|backup":  describeArgs,
 	"troupe|import":  describeActions("start", "files", "cancel", "switch", "stop"),
 	"troupe|standby": describeActions("start", "promote", "reset"),
 }

@@ -26,7 +26,7 @@ const (
 	// MaxUpstreamText limits the total length of the URL, the host and the requester of an import or a standby. It
 	// allows for an access token as the password. maxUpstreamBytes adds room for the other fields of an Upstream.
 	MaxUpstreamText  = 8 << 10
-	maxUpstreamBytes = MaxUpstreamText + 128
+	maxUpstreamBytes = MaxUpstreamText + 160
 	// MaxUsersBytes limits UsersSetting, which does not count toward MaxSettingBytes. It allows about three thousand
 	// users.
 	MaxUsersBytes = 384 << 10

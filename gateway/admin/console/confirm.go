@@ -24,7 +24,7 @@ type question struct {
 // on keys need none, because they name what they change. FLUSHALL and FLUSHDB have confirmFlush instead.
 func (c *Console) questionFor(ctx context.Context, req *runRequest, info *command.Info, args [][]byte) *question {
 	name := info.FullName
-	if len(args) > 2 && (name == "troupe|import" || name == "troupe|standby") {
+	if len(args) > 2 && (name == "troupe|import" || name == "troupe|standby" || name == "troupe|backup") {
 		name += "|" + strings.ToLower(string(args[2]))
 	}
 	if (name == "replicaof" || name == "slaveof") && strings.EqualFold(joinArgs(args, 1), "no one") {
@@ -83,7 +83,11 @@ var fixedQuestions = map[string]*question{
 	"troupe|resume": {"Give up the writes that only the missing replica has?", "If that replica can still be " +
 		"started, do that instead.", "Resume"},
 	"troupe|standby|promote": {"Stop following the source cluster?", "This cluster becomes writable, and never gets " +
-		"the source's later writes.", "Promote"},
+		"the source's later writes. Unless this is a DRILL, the source refuses writes from then on.", "Promote"},
+	"troupe|backup|take-over": {"Take the archive from the other cluster?", "Its backups stop, and the newest " +
+		"restore point will have only the keys of this cluster.", "Take over"},
+	"troupe|backup|allow-writes": {"Accept writes although the standby has been promoted?", "Both clusters then " +
+		"accept writes, and their data diverges.", "Allow writes"},
 }
 
 // userQuestion returns the question for ACL SETUSER, or nil if the rules only grant something or disable another user.

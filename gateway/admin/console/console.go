@@ -243,6 +243,8 @@ func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, stall.Description, http.StatusServiceUnavailable)
 	case c.cfg.Lease.Fenced():
 		http.Error(w, "this node has lost quorum", http.StatusServiceUnavailable)
+	case c.cfg.Admission.Limits().Superseded:
+		http.Error(w, "this cluster's standby has been promoted", http.StatusServiceUnavailable)
 	case topo.Self != 0 && topo.Quarantine.Member == topo.Self:
 		http.Error(w, "this node is quarantined because it was slow", http.StatusServiceUnavailable)
 	default:

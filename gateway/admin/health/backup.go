@@ -1,10 +1,13 @@
 package health
 
 import (
+	"fmt"
 	"strings"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // Backup returns the state of the cluster's backups, or nil if they are off. It prefers the report of the catalog's
@@ -48,16 +51,16 @@ func (c *Cluster) withNodeReason(b stats.Backup) *stats.Backup {
 // checkBackup reports backups that have stopped. A fenced cluster is usually behind too, but raises only one alert.
 func checkBackup(c *Cluster) *Finding {
 	b := c.Backup()
-	if b == nil || c.BackupUnknown(b) {
+	if len(c.nodesReporting(func(v *stats.Vitals) bool { return v.Superseded })) > 0 {
+		return supersededFinding(b)
+	}
+	if b == nil || c.BackupUnknown(b) || b.AwaitsPromotion(c.standby()) {
 		return nil
 	}
 	age := FormatSeconds(b.AgeMillis / 1000)
 	switch {
-	case b.State == stats.BackupFenced && c.standby() != nil: // It takes the archive over once it is promoted.
-		return nil
 	case b.State == stats.BackupFenced:
-		return warning("backup_fenced", "The cluster may not write to its backup archive.",
-			"No changes are being backed up to "+b.URL+because(b.Reason))
+		return fencedFinding(b)
 	case b.State != stats.BackupBehind:
 		return nil
 	case b.Point == 0:
@@ -67,6 +70,55 @@ func checkBackup(c *Cluster) *Finding {
 	return warning("backup_behind", "The newest restore point is "+age+" old.",
 		"Later changes cannot be restored from "+b.URL+because(b.Reason)+
 			" If the backlog fills up, some shards need a new base backup.")
+}
+
+// fencedFinding says how to resolve the ownership of an archive that belongs to another cluster.
+func fencedFinding(b *stats.Backup) *Finding {
+	o, takeOver := &b.Owner, "`troupe backup take-over "+b.Owner.ID+"`"
+	f := &Finding{
+		Name: "backup_fenced", Level: Critical,
+		Summary: "Nothing is being backed up, because the archive belongs to another cluster.",
+		Detail:  DescribeOwner(b),
+	}
+	switch {
+	case !o.TakenAt.IsZero():
+		f.Detail += " This cluster lost it at " + o.TakenAt.Format(time.RFC3339) + ". If that was a mistake, get it " +
+			"back with " + takeOver + "."
+	case o.Point.IsZero():
+		f.Detail += " If this cluster replaces the owner, resume backups with " + takeOver + "."
+	default:
+		f.Detail += " If this cluster replaces the owner, first get any missing data with `troupe restore " +
+			suggest.Quote(b.URL) + " --at " + o.Point.Format(time.RFC3339Nano) + " --merge`, and then resume " +
+			"backups with " + takeOver + "."
+	}
+	f.Detail += " Otherwise, as in a drill, clear this cluster's backup-url or give it a location of its own."
+	return f
+}
+
+// DescribeOwner describes the owner of a fenced cluster's archive in one sentence.
+func DescribeOwner(b *stats.Backup) string {
+	activity := "has stopped writing to it"
+	if b.Owner.Active {
+		activity = "may still be running, because it has just written to it"
+	}
+	return fmt.Sprintf("%s belongs to another cluster named %.64q (owner ID %s), which %s.", b.URL, b.Owner.Name,
+		b.Owner.ID, activity)
+}
+
+// supersededFinding lists the decisions that end the refusal of writes after a standby's promotion. b may be nil.
+func supersededFinding(b *stats.Backup) *Finding {
+	f := &Finding{
+		Name: "superseded", Level: Critical,
+		Summary: "Writes are refused, because a standby of this cluster has been promoted.",
+		Detail:  "Reads may be stale, so point the clients at the promoted cluster.",
+	}
+	if b != nil && b.State == stats.BackupFenced {
+		f.Detail += " To follow that cluster and discard the data here, run `troupe standby start " +
+			suggest.Quote(b.URL) + "`. If the promotion was a mistake, resume writes and backups here with " +
+			"`troupe backup take-over " + b.Owner.ID + "`."
+	}
+	f.Detail += " To resume only writes, which needs no access to the archive, run `troupe backup allow-writes`."
+	return f
 }
 
 // because ends a sentence with a reason, which may be empty.

@@ -3,6 +3,7 @@ package health
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/node/stats"
 )
@@ -13,7 +14,9 @@ func TestBackupAlerts(t *testing.T) {
 	behind := &stats.Backup{URL: "/b", State: stats.BackupBehind, Point: 1, AgeMillis: 45_000, Reason: "disk full"}
 	first := &stats.Backup{URL: "/b", State: stats.BackupBehind, AgeMillis: 45_000, Reason: waiting}
 	failed := &stats.Backup{URL: "/b", State: stats.BackupBehind, AgeMillis: 45_000, Reason: waiting + ": denied"}
-	fenced := &stats.Backup{URL: "/b", State: stats.BackupFenced, AgeMillis: 45_000, Reason: "it is taken"}
+	fenced := &stats.Backup{URL: "/b", State: stats.BackupFenced, AgeMillis: 45_000, Owner: stats.BackupOwner{
+		ID: "0a1b2c3d", Point: time.UnixMilli(1500).UTC(),
+	}}
 	for name, c := range map[string]struct {
 		reports     [3]*stats.Backup // the second node is the leader
 		alert, text string
@@ -26,7 +29,9 @@ func TestBackupAlerts(t *testing.T) {
 			"is 45 s old. Later changes cannot be restored from /b: disk full."},
 		"base backup fails": {[3]*stats.Backup{first, first, failed}, "backup_behind",
 			"on for 45 s. The cluster's data cannot be restored from /b yet: " + waiting + ": denied (on c)."},
-		"fenced": {[3]*stats.Backup{fenced, fenced, fenced}, "backup_fenced", "backed up to /b: it is taken."},
+		"fenced": {[3]*stats.Backup{fenced, fenced, fenced}, "backup_fenced",
+			"`troupe restore /b --at 1970-01-01T00:00:01.5Z --merge`, and then resume backups with " +
+				"`troupe backup take-over 0a1b2c3d`"},
 	} {
 		cluster := reporting(threeNodeStatus(2))
 		cluster.Status.Leader = 2

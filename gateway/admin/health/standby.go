@@ -53,5 +53,5 @@ func checkStandby(c *Cluster) *Finding {
 	}
 	return &Finding{Name: "standby", Level: OK,
 		Summary: "The cluster is a standby of " + s.URL + ", " + lag + " behind.",
-		Detail:  "Clients can read now, and can write after `troupe standby promote`."}
+		Detail:  "Clients can read, but not write. For a failover or a drill, see `troupe standby promote --help`."}
 }

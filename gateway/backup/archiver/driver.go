@@ -1,10 +1,7 @@
 package archiver
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"io/fs"
 	"math/rand/v2"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -16,6 +13,7 @@ import (
 type (
 	tick  struct{}
 	hurry struct{ round uint64 } // see rounds.Leader.Hurry
+	noted struct{ term *term }   // see notePromotion
 	// completion reports that an action has ended. deliver passes its result to the leader.
 	completion struct {
 		term    *term
@@ -39,6 +37,7 @@ type term struct {
 	initialized bool            // The archive is known to have existed.
 	ctx         context.Context // cancelled when the term ends
 	cancel      context.CancelFunc
+	superseding bool             // A goroutine is recording a standby's promotion in the catalog.
 	condition   rounds.Condition // the last that was logged
 }
 
@@ -53,6 +52,8 @@ func (d *driver) Receive(ctx actor.Context) {
 			d.term.leader.Hurry(m.round)
 			d.tick()
 		}
+	case noted:
+		m.term.superseding = false
 	case completion:
 		if m.term == d.term {
 			d.step(m.deliver)
@@ -98,14 +99,11 @@ func (d *driver) endTerm() {
 }
 
 func (d *driver) view() rounds.View {
-	settings, topo := d.settings.Load(), d.cluster.Topology()
-	owner := archive.Owner{Name: d.opts.ClusterName}
-	owner.Origin, owner.Recoveries = d.cluster.Origin()
-	owner.ID = cmp.Or(topo.ClusterID, owner.Origin)
+	settings := d.settings.Load()
 	return rounds.View{
-		Now: d.opts.Clock.Now(), Elapsed: d.opts.Clock.Elapsed(), Random: rand.Uint64(), Topology: topo, Owner: owner,
+		Now: d.opts.Clock.Now(), Elapsed: d.opts.Clock.Elapsed(), Random: rand.Uint64(), Topology: d.cluster.Topology(),
 		Interval: settings.Interval, Retention: settings.Retention, State: d.opts.State,
-		Following: d.opts.Following(), Loading: d.opts.Loading(),
+		Owner: d.owner(), Loading: d.opts.Loading(),
 	}
 }
 
@@ -119,6 +117,7 @@ func (d *driver) step(event func(rounds.View) rounds.Action) {
 		d.opts.Logger.Debug("backup round failed", "error", err)
 	}
 	d.startExpiry(v)
+	d.notePromotion(v)
 	if action == nil {
 		return
 	}
@@ -157,16 +156,8 @@ func (d *driver) openArchive(t *term) (id uint64, latest *archive.Manifest, err 
 		}
 	}
 	// An archive that has disappeared is not created again, because its file system may only be unmounted.
-	if !t.initialized {
-		id, err = t.archive.Init(t.ctx)
-	} else if id, err = t.archive.ID(t.ctx); errors.Is(err, fs.ErrNotExist) {
-		err = errors.New("the archive has disappeared; bring it back, or run CONFIG SET backup-url to start a new one")
-	}
-	if err != nil {
-		return 0, nil, err
-	}
-	t.initialized = true
-	latest, err = t.archive.Latest(t.ctx)
+	id, latest, err = d.inspect(t.ctx, t.archive, !t.initialized)
+	t.initialized = t.initialized || err == nil
 	return id, latest, err
 }
 
@@ -202,7 +193,8 @@ func (d *driver) logCondition(a rounds.Announcement) {
 	case rounds.Failing:
 		d.opts.Logger.Warn("backups are failing", "url", t.url, "error", a.Reason)
 	case rounds.Fenced:
-		d.opts.Logger.Warn("backups are fenced", "url", t.url, "reason", a.Reason)
+		d.opts.Logger.Warn("backups are fenced, because the archive belongs to another cluster", "url", t.url,
+			"owner_id", a.Owner.ID)
 	}
 	t.condition = a.Condition
 }

@@ -56,6 +56,20 @@ func decodeBlob(m *troupev1.BackupBlob, kind archive.BlobKind) archive.Blob {
 	return archive.Blob{Kind: kind, Manifest: m.Manifest, Slot: int(m.Slot), ID: m.Id, Size: m.Size}
 }
 
+func encodeOwnership(o *rounds.Ownership) *troupev1.BackupOwnership {
+	return &troupev1.BackupOwnership{
+		Id: []byte(o.ID), Name: encodeText(o.Name), Point: encodeTime(o.Point), Active: o.Active,
+		TakenAt: encodeTime(o.TakenAt),
+	}
+}
+
+func decodeOwnership(m *troupev1.BackupOwnership) rounds.Ownership {
+	return rounds.Ownership{
+		ID: string(m.GetId()), Name: string(m.GetName()), Point: decodeTime(m.GetPoint()), Active: m.GetActive(),
+		TakenAt: decodeTime(m.GetTakenAt()),
+	}
+}
+
 func encodeRequest(r *rounds.Request) []byte {
 	a := &r.Announcement
 	m := &troupev1.BackupRequest{
@@ -63,7 +77,7 @@ func encodeRequest(r *rounds.Request) []byte {
 		HoldLimitNanos: int64(r.HoldLimit), InlineLimit: uint32(r.InlineLimit),
 		Announcement: &troupev1.BackupAnnouncement{
 			Condition: uint32(a.Condition), Reason: encodeText(a.Reason), Manifest: a.Manifest, Round: a.Round,
-			Point: encodeTime(a.Point), PointAgeNanos: int64(a.PointAge),
+			Point: encodeTime(a.Point), PointAgeNanos: int64(a.PointAge), Owner: encodeOwnership(&a.Owner),
 		},
 	}
 	for _, p := range r.Shards {
@@ -91,6 +105,7 @@ func decodeRequest(payload []byte) (r rounds.Request, _ error) {
 		Announcement: rounds.Announcement{
 			Condition: rounds.Condition(a.GetCondition()), Reason: string(a.GetReason()), Manifest: a.GetManifest(),
 			Round: a.GetRound(), Point: decodeTime(a.GetPoint()), PointAge: time.Duration(a.GetPointAgeNanos()),
+			Owner: decodeOwnership(a.GetOwner()),
 		},
 	}
 	for _, p := range m.Shards {
@@ -104,7 +119,7 @@ func decodeRequest(payload []byte) (r rounds.Request, _ error) {
 }
 
 func encodeResponse(r *rounds.Response) []byte {
-	m := &troupev1.BackupResponse{Changed: r.Changed, HasKeys: r.HasKeys, HoldExpired: r.HoldExpired, Inline: r.Inline}
+	m := &troupev1.BackupResponse{Changed: r.Changed, HoldExpired: r.HoldExpired, Inline: r.Inline}
 	for _, s := range r.Shards {
 		m.Shards = append(m.Shards, &troupev1.BackupReport{
 			End: encodePosition(s.End), Continues: s.Continues,
@@ -131,7 +146,7 @@ func decodeResponse(payload []byte) (r rounds.Response, _ error) {
 	if len(m.Events) > rounds.MaxEvents {
 		return r, errMalformed
 	}
-	r = rounds.Response{Changed: m.Changed, HasKeys: m.HasKeys, HoldExpired: m.HoldExpired, Inline: m.Inline}
+	r = rounds.Response{Changed: m.Changed, HoldExpired: m.HoldExpired, Inline: m.Inline}
 	for _, s := range m.Shards {
 		r.Shards = append(r.Shards, rounds.Report{
 			End: decodePosition(s.End), Continues: s.Continues,

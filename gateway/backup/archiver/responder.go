@@ -35,6 +35,7 @@ type responder struct {
 	announcement rounds.Announcement
 	announcedAt  time.Duration // by Clock.Elapsed; or when backup-url changed, if there has been no announcement since
 	enabledAt    time.Duration // when backup-url changed
+	fencedAt     time.Duration // when the cluster was last known to be fenced
 
 	awaited map[uint64]chan<- struct{} // by round; guarded by mu; see awaitRound
 }
@@ -133,12 +134,8 @@ func (r *responder) handle(ctx context.Context, request *rounds.Request) (rounds
 // probe acts on the leader's announcement, and prepares the round, if there is one.
 func (r *responder) probe(ctx context.Context, request *rounds.Request) (response rounds.Response, _ error) {
 	t, err := r.acceptAnnouncement(request)
-	if err != nil {
-		return response, err
-	}
-	response.HasKeys = r.svc.opts.Shards.ApproximateKeys() > 0
 	if t == nil {
-		return response, nil
+		return response, err
 	}
 	if err := r.enableLog(ctx); err != nil {
 		return response, err
@@ -179,6 +176,9 @@ func (r *responder) acceptAnnouncement(request *rounds.Request) (*target, error)
 	if request.ArchiveID == 0 { // A new leader cannot open the archive, so it does not know the newest point.
 		a.Point, a.PointAge = r.announcement.Point, r.announcement.PointAge+now-r.announcedAt
 	}
+	if r.announcement.Condition == rounds.Fenced { // The first point cannot be overdue just after a takeover.
+		r.fencedAt = now
+	}
 	r.announcement, r.announcedAt = a, now
 	r.events.confirm(a.Round)
 	r.signalRound(&a)
@@ -187,6 +187,7 @@ func (r *responder) acceptAnnouncement(request *rounds.Request) (*target, error)
 		return nil, nil
 	case a.Condition == rounds.Fenced: // After a takeover, every shard has a gap anyway.
 		r.bases.update(nil, 0, nil)
+		r.events.drain()
 		r.stopBacklogs()
 		return nil, nil
 	case r.target == nil || r.target.id != request.ArchiveID:

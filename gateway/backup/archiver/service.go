@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
 	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
@@ -37,9 +38,11 @@ type Options struct {
 	Fenced func() bool
 	// CommandCount returns the number of commands that the node has run. Background work slows down while it rises.
 	CommandCount func() uint64
-	// Following, Loading and State supply the fields of rounds.View with those names.
-	Following, Loading func() bool
-	State              func() *archive.State
+	// Upstream holds the catalog's record of whether the cluster is a standby, or has been superseded by one.
+	Upstream *upstreamstate.Store
+	// Loading and State supply the fields of rounds.View with those names.
+	Loading func() bool
+	State   func() *archive.State
 }
 
 // Cluster connects a Service to the other nodes.
@@ -145,16 +148,6 @@ func (s *Service) open(url string) (*archive.Archive, error) {
 	return archive.New(countingStore{store, &s.counters.uploadedBytes}), nil
 }
 
-// Owns reports whether this cluster has written a manifest.
-func (s *Service) Owns(m *archive.Manifest) bool {
-	st := s.started.Load()
-	if st == nil {
-		return false
-	}
-	origin, _ := st.cluster.Origin()
-	return m.Owner.Origin == origin
-}
-
 var errNotRunning = errors.New("the node is starting or stopping")
 
 // Handle responds to an encoded request from another node.
@@ -249,9 +242,9 @@ func (s *Service) CheckURL(url string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(s.ctx, checkTimeout, errors.New("the store did not respond in time"))
+	ctx, cancel := context.WithTimeoutCause(s.ctx, checkTimeout, errStoreTimeout)
 	defer cancel()
-	id, err := a.Init(ctx)
+	id, _, err := s.inspect(ctx, a, true)
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ type Status struct {
 	// the time for which the node has had this URL. It does not depend on the clocks of the nodes agreeing.
 	Point    time.Time
 	PointAge time.Duration
+	Owner    rounds.Ownership
 	// Behind is set if PointAge exceeds backup-interval by more than behindAfter.
 	Behind bool
 	// BacklogBytes is the size of the node's backlogs, including those of its replicas.
@@ -46,8 +47,12 @@ func (s *Service) Status() Status {
 	st.URL, st.BacklogBytes, st.BacklogLimit = settings.URL, s.opts.Shards.Memory.Backlogs.Used(), settings.BacklogBytes
 	r.mu.Lock()
 	a, now, announcedAt, enabledAt := r.announcement, s.opts.Clock.Elapsed(), r.announcedAt, r.enabledAt
+	if a.Condition != rounds.Fenced {
+		enabledAt = max(enabledAt, r.fencedAt)
+	}
 	r.mu.Unlock()
 	st.Condition, st.Reason, st.Point, st.PointAge = a.Condition, a.Reason, a.Point, a.PointAge+now-announcedAt
+	st.Owner = a.Owner
 	if a.Point.IsZero() {
 		st.PointAge = now - enabledAt
 	}
@@ -73,6 +78,8 @@ func (st Status) Report() *stats.Backup {
 	if !st.Point.IsZero() {
 		b.Point = st.Point.UnixMilli()
 	}
+	b.Owner = stats.BackupOwner(st.Owner)
+	b.Owner.Name = stats.Printable(b.Owner.Name)
 	switch {
 	case st.Condition == rounds.Fenced:
 		b.State = stats.BackupFenced

@@ -7,5 +7,5 @@
 //
 // Every shard stores a position, which names the point that its keys belong to. Each transaction of a job states the
 // position that it expects and is refused otherwise (programs.go). Correctness therefore does not depend on there being
-// only one job, and a node that promotes the cluster simply runs another (requests.go).
+// only one job, and a node that promotes the cluster simply runs another (promote.go).
 package standby

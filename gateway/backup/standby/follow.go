@@ -112,7 +112,7 @@ func (j *job) applyNext(ctx context.Context, next *increment) error {
 			return err
 		}
 	}
-	err := j.apply(ctx, j.positionAt(next.cursor.Manifest.Stamp, complete), next.cursor.Encode(), next.changes)
+	err := j.apply(ctx, j.positionAt(next.cursor.Manifest, complete), next.cursor.Encode(), next.changes)
 	if errors.Is(err, saga.ErrRolledBack) {
 		return reloadError("the changes of a restore point cannot be applied to the standby's keys")
 	}

@@ -47,7 +47,7 @@ func (e damageError) Unwrap() error { return e.error }
 
 var (
 	errNotStandby = errors.New("the cluster is not a standby; see `troupe standby --help`")
-	errHasKeys    = errors.New("the cluster has keys of its own, and only an empty cluster can become a standby")
+	errHasKeys    = errors.New("the cluster has keys of its own, which a standby would replace")
 	errNoMemory   = errors.New("a node has reached maxmemory; raise it or add nodes")
 )
 
@@ -109,7 +109,7 @@ func (j *job) attempt(ctx context.Context) error {
 	switch {
 	case j.shards.promotion(j.id) != nil: // The node that was promoting the cluster may have failed.
 		return errors.Join(j.end(ctx), errNotStandby)
-	case j.shards.hasOwnKeys():
+	case j.shards.hasOwnKeys() && !j.record.Upstream.Replace:
 		return errHasKeys
 	case served == nil:
 		return j.repair(ctx)
@@ -170,8 +170,8 @@ func (s *Service) viewShards(ctx context.Context) (*view, error) {
 }
 
 // positionAt returns a new position.
-func (j *job) positionAt(point archive.Stamp, c content) *position {
-	return &position{Standby: j.id, Content: c, Point: point, Nonce: nonce()}
+func (j *job) positionAt(m *archive.Manifest, c content) *position {
+	return &position{Standby: j.id, Content: c, Point: m.Stamp, Source: m.OwnerID(), Nonce: nonce()}
 }
 
 // apply runs ~standbyapply on the shards as the job last saw them, and waits for the disk and the replicas as a client
@@ -228,11 +228,15 @@ func (j *job) publish(ctx context.Context, state admission.UpstreamState) error 
 	return err
 }
 
-// end makes the cluster writable, unless another standby or an import has replaced the job's.
+// end makes the cluster writable, unless another standby or an import has replaced the job's. The same change makes the
+// catalog remember a promotion until it is in the archive.
 func (j *job) end(ctx context.Context) error {
 	return j.node.State.Update(ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
 		if r.Upstream != nil && !r.Has(j.id) {
 			return r, errConflict
+		}
+		if p := j.shards.promotion(j.id); r.Has(j.id) && p != nil && p.Source != "" {
+			r.Promotion = upstreamstate.Promotion{URL: r.Upstream.Archive, Replaces: p.Source}
 		}
 		return r.With(nil), nil
 	})

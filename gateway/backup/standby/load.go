@@ -132,13 +132,13 @@ func (j *job) repair(ctx context.Context) error {
 	return j.downloadAndLoad(ctx, point)
 }
 
-// downloadAndLoad replaces the cluster's data with a point. If the cluster already serves a point, it first verifies
-// that every range can be rebuilt.
+// downloadAndLoad replaces the cluster's data with a point. If the cluster serves a point or has keys of its own, it
+// first verifies that every range can be rebuilt.
 func (j *job) downloadAndLoad(ctx context.Context, m *archive.Manifest) (err error) {
 	if j.downloaded, err = j.download(ctx, m); err != nil {
 		return err
 	}
-	for i := 0; i < len(m.Ranges) && j.shards.served() != nil; i++ {
+	for i := 0; i < len(m.Ranges) && (j.shards.served() != nil || j.shards.hasOwnKeys()); i++ {
 		j.reportProgress("verifying", int64(i), int64(len(m.Ranges)))
 		ks, err := j.downloaded.Rebuild(ctx, i, shard.Makers())
 		if err != nil {
@@ -224,7 +224,7 @@ func (j *job) load(ctx context.Context) error {
 	if err := j.publish(ctx, admission.UpstreamLoading); err != nil {
 		return err
 	}
-	if err := j.apply(ctx, j.positionAt(d.Manifest.Stamp, partial), nil, flushEverything()); err != nil {
+	if err := j.apply(ctx, j.positionAt(d.Manifest, partial), nil, flushEverything()); err != nil {
 		return err
 	}
 	j.cursor = nil
@@ -241,7 +241,7 @@ func (j *job) load(ctx context.Context) error {
 		j.dropDownload() // A later point may not need the damaged object.
 	}
 	if err == nil {
-		err = j.apply(ctx, j.positionAt(d.Manifest.Stamp, complete), d.cursor.Encode(), nil)
+		err = j.apply(ctx, j.positionAt(d.Manifest, complete), d.cursor.Encode(), nil)
 	}
 	if err != nil {
 		return err

@@ -15,7 +15,9 @@ type position struct {
 	Standby string        `json:"standby"` // the admission.Upstream.ID under which it was written
 	Content content       `json:"content"`
 	Point   archive.Stamp `json:"point"`
-	Nonce   string        `json:"nonce"` // makes each position unique, even if a point is loaded twice
+	// Source is the owner ID of the point. A promoted position has it only if the promotion must fence that owner.
+	Source string `json:"source,omitempty"`
+	Nonce  string `json:"nonce"` // makes each position unique, even if a point is loaded twice
 }
 
 // content says how a shard's keys relate to the point in its position.

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/backup/archiver"
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/node/control"
@@ -19,7 +20,6 @@ import (
 	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -37,6 +37,7 @@ type Options struct {
 	Lease      *admission.Lease
 	Membership *control.Membership
 	State      *upstreamstate.Store
+	Backups    *archiver.Service
 	// MemoryBytes is the memory of the machine, which limits a download if maxmemory is not set. It may be 0.
 	MemoryBytes int64
 
@@ -44,8 +45,6 @@ type Options struct {
 	TempFile  func() (vfs.Handle, error)
 	// CallProgram runs one of Programs as a saga, and returns its reply. An error reply is a reply.Error.
 	CallProgram func(ctx context.Context, name string, args ...[]byte) (reply.Value, error)
-	// Owns reports whether this cluster has written a manifest.
-	Owns func(*archive.Manifest) bool
 	// ChangeKeyPattern adds or removes one of the cluster's key patterns.
 	ChangeKeyPattern func(ctx context.Context, pattern string, add bool) error
 }
@@ -132,14 +131,21 @@ func (s *Service) currentTerm() term {
 	return term{source.ID, snapshot.LossMarker(topo)}
 }
 
-// supervise runs one job for each term, until the node stops.
+// supervise runs one job for each term, and records a pending promotion, until the node stops.
 func (s *Service) supervise() {
 	for s.ctx.Err() == nil {
 		if t := s.currentTerm(); t != (term{}) {
 			s.lead(t)
 			continue
 		}
+		var retry <-chan time.Time
+		topo, pending := s.node.Topology.Load(), s.node.State.Load().Promotion
+		if topo.Leader == topo.Self && pending.URL != "" {
+			_, _ = s.recordPromotion(s.ctx, pending) // After a failure, the promotion is still pending.
+			retry = time.After(maxRetryDelay)
+		}
 		select {
+		case <-retry:
 		case <-s.changed:
 		case <-s.ctx.Done():
 		}

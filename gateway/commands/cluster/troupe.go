@@ -14,6 +14,7 @@ func (h *handlers) troupeCommands() []session.Command {
 	return []session.Command{
 		{Spec: &troupeSpec},
 		{Spec: &troupeAcknowledgeLossSpec, Run: troupeAcknowledgeLoss},
+		{Spec: &troupeBackupSpec, Run: h.troupeBackup},
 		{Spec: &troupeDiagnoseSpec, Run: h.troupeDiagnose},
 		{Spec: &troupeDrainSpec, Run: h.troupeDrain},
 		{Spec: &troupeRemoveSpec, Run: h.troupeRemove},
@@ -33,6 +34,8 @@ func (h *handlers) troupeCommands() []session.Command {
 var troupeHelpLines = []string{
 	"ACKNOWLEDGE-LOSS <id>",
 	"    Acknowledges the data loss with this ID and all earlier ones, so that STATUS no longer reports them.",
+	"BACKUP TAKE-OVER <owner-id> | ALLOW-WRITES",
+	"    Takes the backup archive from its owner, or accepts writes although a standby has been promoted.",
 	"DIAGNOSE <node-number> <cpu-seconds>",
 	"    Returns a node's files for `troupe diagnose` as JSON. The number 0 means this node.",
 	"DRAIN <node> [<node> ...] [FORCE]",
@@ -60,8 +63,8 @@ var troupeHelpLines = []string{
 	"    Restarts the cluster from the surviving nodes after a permanent loss of quorum.",
 	"RESUME <name> [YES]",
 	"    Lets a node that has lost data join without the replica that it is waiting for. YES is required.",
-	"STANDBY START <url> | STATUS | PROMOTE [FORCE] | RESET",
-	"    Runs a step of `troupe standby` and returns the result as JSON. RESET deletes all keys.",
+	"STANDBY START <url> [REPLACE] | STATUS | PROMOTE [FORCE] [DRILL] | RESET",
+	"    Runs a step of `troupe standby` and returns the result as JSON. REPLACE and RESET delete all keys.",
 	"STATUS",
 	"    Returns the status of nodes, shards and moves as JSON.",
 	"STOP [YES]",

@@ -19,6 +19,7 @@ var troupeSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Subs: []*command.Spec{
 		&troupeAcknowledgeLossSpec,
+		&troupeBackupSpec,
 		&troupeDiagnoseSpec,
 		&troupeDrainSpec,
 		&info.TroupeStatsSpec,

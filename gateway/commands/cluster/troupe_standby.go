@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/troupedb/troupe/gateway/backup/standby"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/node/version"
 	"github.com/troupedb/troupe/gateway/session"
@@ -26,7 +27,7 @@ var troupeStandbySpec = command.Spec{
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "action", Type: command.ArgString},
-		{Name: "argument", Type: command.ArgString, Optional: true},
+		{Name: "argument", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 }
 
@@ -41,14 +42,19 @@ func (h *handlers) troupeStandby(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.Error("NOPERM User " + s.User.Name + " may not start, promote or reset a standby. That " +
 			"requires permission to write all keys."))
 		return
-	case n == 4 && handler.ArgIs(r, 2, "start"):
+	case handler.ArgIs(r, 2, "start") && (n == 4 || n == 5 && handler.ArgIs(r, 4, "replace")):
 		url, requestedBy := string(r.Args[3]), "user "+s.User.Name+" at "+s.Conn.Remote
 		action = func(ctx context.Context) (any, error) {
-			err := h.standby.Follow(ctx, url, requestedBy)
+			err := h.standby.Follow(ctx, url, requestedBy, n == 5)
 			return h.standby.Stats(), err
 		}
-	case handler.ArgIs(r, 2, "promote") && (n == 3 || n == 4 && handler.ArgIs(r, 3, "force")):
-		action = func(ctx context.Context) (any, error) { return h.standby.Promote(ctx, n == 4) }
+	case handler.ArgIs(r, 2, "promote"):
+		options, ok := parsePromoteOptions(r)
+		if !ok {
+			r.Out.Error(reply.ErrSyntax)
+			return
+		}
+		action = func(ctx context.Context) (any, error) { return h.standby.Promote(ctx, options) }
 	case n == 3 && handler.ArgIs(r, 2, "reset"):
 		action = func(ctx context.Context) (any, error) { return nil, h.standby.Reset(ctx) }
 	default:
@@ -61,4 +67,18 @@ func (h *handlers) troupeStandby(s *session.Session, r *session.LocalCall) {
 		text, _ := json.Marshal(result) // The encoding of these types cannot fail.
 		return func(w *reply.Writer) { w.Bulk(text) }, err
 	})
+}
+
+func parsePromoteOptions(r *session.LocalCall) (o standby.PromoteOptions, ok bool) {
+	for i := 3; i < len(r.Args); i++ {
+		switch {
+		case handler.ArgIs(r, i, "force"):
+			o.Force = true
+		case handler.ArgIs(r, i, "drill"):
+			o.Drill = true
+		default:
+			return o, false
+		}
+	}
+	return o, true
 }

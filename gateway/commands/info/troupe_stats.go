@@ -178,6 +178,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		DiskAvailable: s.DiskAvailable.Load(),
 		Backup:        rp.Archiver.Status().Report(),
 		Standby:       rp.Standby.Stats(),
+		Superseded:    limits.Superseded,
 		Access:        s.Access.Load(),
 		Settings:      rp.settingOrigins(),
 		Memory:        rp.memoryVitals(),

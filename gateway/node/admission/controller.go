@@ -63,6 +63,10 @@ func (c *Controller) ApplyTopology(topo *topology.Topology) {
 // ErrDiskFull is the error for a write that needs a full disk.
 const ErrDiskFull reply.Error = "MISCONF Errors writing to the AOF file: No space left on device"
 
+// ErrSuperseded is the error for a write on a cluster whose standby has been promoted. Its prefix makes client
+// libraries reconnect, as they do after a failover of Redis.
+const ErrSuperseded reply.Error = "READONLY This cluster refuses writes because its standby has been promoted"
+
 const (
 	errNoReplicas reply.Error = "NOREPLICAS Not enough good replicas to write."
 	errCannotSave reply.Error = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to " +
@@ -90,12 +94,14 @@ func (c *Controller) HasHeadroom(shard int) bool {
 	return c.CheckImported(command.DenyOOM) == ""
 }
 
-// CheckWritable returns the error for a write command if the node cannot persist data or some keys have too few
-// replicas. Otherwise it returns "".
+// CheckWritable returns the error for a write command if the cluster has been superseded, the node cannot persist data,
+// or some keys have too few replicas. Otherwise it returns "".
 func (c *Controller) CheckWritable(l *Limits, flags command.Flag) reply.Error {
 	switch {
 	case flags&command.Write == 0:
 		return ""
+	case l.Superseded:
+		return ErrSuperseded
 	case l.DiskFull:
 		return ErrDiskFull
 	case l.CannotSave:

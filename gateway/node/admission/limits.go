@@ -91,7 +91,7 @@ const (
 // HasRestrictions reports whether any limit is in effect that commands must be checked against.
 func (l *Limits) HasRestrictions() bool {
 	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Upstream != nil ||
-		l.FullShards != nil || l.FullDisks != nil || l.Coverage.Required
+		l.FullShards != nil || l.FullDisks != nil || l.Coverage.Required || l.Superseded
 }
 
 // AllowsDebug reports whether a client may use DEBUG. local is true if the client is on this machine.

@@ -15,6 +15,7 @@ type Replication struct {
 	Timeout                time.Duration // repl-timeout
 	BacklogTTL             time.Duration // repl-backlog-ttl; 0 means forever
 	Upstream               *Upstream     // nil unless an import is in progress or the cluster is a standby
+	Superseded             bool          // writes are refused because the cluster's standby has been promoted
 	MasterUser, MasterAuth string        // used if the upstream URL has no credentials
 	ReadOnly               bool          // replica-read-only, which a standby ignores
 	ServeStale             bool          // replica-serve-stale-data
@@ -38,6 +39,8 @@ type Upstream struct {
 	// Archive is the URL of a standby's archive, and empty for an import. A standby has no Node, URL or Port, because
 	// the catalog's leader follows the archive; see package standby.
 	Archive string
+	// Replace lets a standby delete the keys that the cluster had when it was started.
+	Replace bool
 }
 
 // StandbyHost is the Host of a standby, which ROLE and INFO report.

@@ -8,11 +8,12 @@ import (
 )
 
 // SetUpstream sets the cluster's import or standby, or clears it if u is nil. It is not a setting, but overrides those
-// of expiry and eviction, so the subscribers receive a new Snapshot.
-func (s *Store) SetUpstream(u *admission.Upstream) {
+// of expiry and eviction, so the subscribers receive a new Snapshot. superseded is the value of
+// admission.Replication.Superseded.
+func (s *Store) SetUpstream(u *admission.Upstream, superseded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.upstream = u
+	s.upstream, s.superseded = u, superseded
 	s.apply(s.values)
 }
 
@@ -22,7 +23,7 @@ func (s *Store) replication() admission.Replication {
 	}
 	return admission.Replication{
 		MinReplicas: s.minReplicas(), Upstream: s.upstream, MasterUser: s.text("masteruser"),
-		MasterAuth: s.text("masterauth"),
+		MasterAuth: s.text("masterauth"), Superseded: s.superseded,
 		PingPeriod: seconds("repl-ping-replica-period"), Timeout: seconds("repl-timeout"),
 		BacklogTTL: seconds("repl-backlog-ttl"),
 		ReadOnly:   s.enabled("replica-read-only") || s.upstream.IsStandby(),

@@ -31,6 +31,7 @@ type Store struct {
 	file           fileState
 	certs          *certs.Source       // set by LoadTLS
 	upstream       *admission.Upstream // set by SetUpstream
+	superseded     bool                // set by SetUpstream
 }
 
 // New returns a Store with the default settings, overridden by initial, which may name any parameter. It returns a

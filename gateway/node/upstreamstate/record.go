@@ -16,7 +16,16 @@ type Record struct {
 	Upstream *admission.Upstream // nil unless an import is in progress or the cluster is a standby
 	// AbandonedID is the ID of the last import that was stopped while its data was incomplete, or "".
 	AbandonedID string
+	// Promotion is this cluster's promotion for as long as it is not recorded in the archive, and zero otherwise.
+	Promotion Promotion
+	// Superseded makes the cluster refuse writes, because its standby has been promoted. SupersededAt is the time of
+	// that promotion in Unix milliseconds. It outlasts Superseded, so that each promotion takes effect only once.
+	Superseded   bool
+	SupersededAt int64
 }
+
+// Promotion names the archive that a promoted standby has followed, and the owner ID of its source.
+type Promotion struct{ URL, Replaces string }
 
 // Import returns the import that is in progress, or nil if there is none.
 func (r Record) Import() *admission.Upstream {
@@ -50,12 +59,17 @@ var states = []admission.UpstreamState{
 }
 
 func (r Record) encode() *catalog.Upstream {
-	e, u := &catalog.Upstream{Version: r.Version, AbandonedId: []byte(r.AbandonedID)}, r.Upstream
+	e, u := &catalog.Upstream{
+		Version: r.Version, AbandonedId: []byte(r.AbandonedID), Superseded: r.Superseded, SupersededAt: r.SupersededAt,
+		PromotionUrl: []byte(r.Promotion.URL), PromotionReplaces: []byte(r.Promotion.Replaces),
+	}, r.Upstream
 	switch {
 	case u == nil:
 		return e
 	case u.IsStandby():
-		e.Source = &troupev1.CatalogUpstream_Standby{Standby: &troupev1.CatalogStandby{ArchiveUrl: []byte(u.Archive)}}
+		e.Source = &troupev1.CatalogUpstream_Standby{Standby: &troupev1.CatalogStandby{
+			ArchiveUrl: []byte(u.Archive), Replace: u.Replace,
+		}}
 	default:
 		e.Source = &troupev1.CatalogUpstream_Import{Import: &troupev1.CatalogImport{
 			Node: uint32(u.Node), Url: []byte(u.URL), Host: []byte(u.Host), Port: uint32(u.Port),
@@ -69,7 +83,11 @@ func (r Record) encode() *catalog.Upstream {
 
 // decode decodes a message that the catalog has validated.
 func decode(e *catalog.Upstream) Record {
-	r := Record{Version: e.GetVersion(), AbandonedID: string(e.GetAbandonedId())}
+	r := Record{
+		Version: e.GetVersion(), AbandonedID: string(e.GetAbandonedId()),
+		Superseded: e.GetSuperseded(), SupersededAt: e.GetSupersededAt(),
+		Promotion: Promotion{string(e.GetPromotionUrl()), string(e.GetPromotionReplaces())},
+	}
 	if e.GetSource() == nil {
 		return r
 	}
@@ -80,6 +98,7 @@ func decode(e *catalog.Upstream) Record {
 		u.Node, u.MayScan, u.Synced = topology.MemberNumber(im.GetNode()), im.GetMayScan(), im.GetSynced()
 	} else {
 		u.Host, u.Archive = admission.StandbyHost, string(e.GetStandby().GetArchiveUrl())
+		u.Replace = e.GetStandby().GetReplace()
 	}
 	return r.With(u)
 }

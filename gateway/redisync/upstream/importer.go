@@ -136,6 +136,9 @@ func (im *Importer) current() *admission.Upstream { return im.State.Load().Impor
 var ErrStandby = errors.New("the cluster is a standby; see `troupe standby status`, or make it writable with " +
 	"`troupe standby promote`")
 
+var errSuperseded = errors.New("the cluster refuses writes because its standby has been promoted; see " +
+	"`troupe cluster status`")
+
 // assigned returns the import that this node must run, or nil if there is none or the node is stopping.
 func (im *Importer) assigned() *admission.Upstream {
 	if u := im.current(); u != nil && u.Node == im.Server.Topology.Load().Self && im.ctx.Err() == nil {
@@ -198,7 +201,11 @@ func (im *Importer) replaceImport(change func(upstreamstate.Record) upstreamstat
 			if r.Upstream.IsStandby() {
 				return r, ErrStandby
 			}
-			return change(r), nil
+			next := change(r)
+			if r.Superseded && next.Upstream != nil {
+				return r, errSuperseded
+			}
+			return next, nil
 		})
 	})
 }

@@ -131,6 +131,7 @@ type BackupAnnouncement struct {
 	Round         uint64                 `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"`
 	Point         int64                  `protobuf:"varint,5,opt,name=point,proto3" json:"point,omitempty"`
 	PointAgeNanos int64                  `protobuf:"varint,6,opt,name=point_age_nanos,json=pointAgeNanos,proto3" json:"point_age_nanos,omitempty"`
+	Owner         *BackupOwnership       `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +208,90 @@ func (x *BackupAnnouncement) GetPointAgeNanos() int64 {
 	return 0
 }
 
+func (x *BackupAnnouncement) GetOwner() *BackupOwnership {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+// BackupOwnership is a rounds.Ownership.
+type BackupOwnership struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name          []byte                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Point         int64                  `protobuf:"varint,3,opt,name=point,proto3" json:"point,omitempty"`
+	Active        bool                   `protobuf:"varint,4,opt,name=active,proto3" json:"active,omitempty"`
+	TakenAt       int64                  `protobuf:"varint,5,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupOwnership) Reset() {
+	*x = BackupOwnership{}
+	mi := &file_troupe_v1_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupOwnership) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupOwnership) ProtoMessage() {}
+
+func (x *BackupOwnership) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupOwnership.ProtoReflect.Descriptor instead.
+func (*BackupOwnership) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BackupOwnership) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *BackupOwnership) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *BackupOwnership) GetPoint() int64 {
+	if x != nil {
+		return x.Point
+	}
+	return 0
+}
+
+func (x *BackupOwnership) GetActive() bool {
+	if x != nil {
+		return x.Active
+	}
+	return false
+}
+
+func (x *BackupOwnership) GetTakenAt() int64 {
+	if x != nil {
+		return x.TakenAt
+	}
+	return 0
+}
+
 // BackupPlan is a rounds.Plan.
 type BackupPlan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -220,7 +305,7 @@ type BackupPlan struct {
 
 func (x *BackupPlan) Reset() {
 	*x = BackupPlan{}
-	mi := &file_troupe_v1_backup_proto_msgTypes[2]
+	mi := &file_troupe_v1_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -232,7 +317,7 @@ func (x *BackupPlan) String() string {
 func (*BackupPlan) ProtoMessage() {}
 
 func (x *BackupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_backup_proto_msgTypes[2]
+	mi := &file_troupe_v1_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -245,7 +330,7 @@ func (x *BackupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPlan.ProtoReflect.Descriptor instead.
 func (*BackupPlan) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{2}
+	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BackupPlan) GetShard() uint32 {
@@ -287,7 +372,7 @@ type BacklogPosition struct {
 
 func (x *BacklogPosition) Reset() {
 	*x = BacklogPosition{}
-	mi := &file_troupe_v1_backup_proto_msgTypes[3]
+	mi := &file_troupe_v1_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -299,7 +384,7 @@ func (x *BacklogPosition) String() string {
 func (*BacklogPosition) ProtoMessage() {}
 
 func (x *BacklogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_backup_proto_msgTypes[3]
+	mi := &file_troupe_v1_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -312,7 +397,7 @@ func (x *BacklogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacklogPosition.ProtoReflect.Descriptor instead.
 func (*BacklogPosition) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{3}
+	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BacklogPosition) GetOffset() uint64 {
@@ -333,7 +418,6 @@ func (x *BacklogPosition) GetChecksum() uint32 {
 type BackupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Changed       bool                   `protobuf:"varint,1,opt,name=changed,proto3" json:"changed,omitempty"`
-	HasKeys       bool                   `protobuf:"varint,2,opt,name=has_keys,json=hasKeys,proto3" json:"has_keys,omitempty"`
 	HoldExpired   bool                   `protobuf:"varint,3,opt,name=hold_expired,json=holdExpired,proto3" json:"hold_expired,omitempty"`
 	Shards        []*BackupReport        `protobuf:"bytes,4,rep,name=shards,proto3" json:"shards,omitempty"`
 	Inline        []byte                 `protobuf:"bytes,5,opt,name=inline,proto3" json:"inline,omitempty"`
@@ -344,7 +428,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_troupe_v1_backup_proto_msgTypes[4]
+	mi := &file_troupe_v1_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +440,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_backup_proto_msgTypes[4]
+	mi := &file_troupe_v1_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,19 +453,12 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{4}
+	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupResponse) GetChanged() bool {
 	if x != nil {
 		return x.Changed
-	}
-	return false
-}
-
-func (x *BackupResponse) GetHasKeys() bool {
-	if x != nil {
-		return x.HasKeys
 	}
 	return false
 }
@@ -432,7 +509,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_troupe_v1_backup_proto_msgTypes[5]
+	mi := &file_troupe_v1_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -444,7 +521,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_backup_proto_msgTypes[5]
+	mi := &file_troupe_v1_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -457,7 +534,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{5}
+	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupReport) GetEnd() *BacklogPosition {
@@ -536,7 +613,7 @@ type BackupBlob struct {
 
 func (x *BackupBlob) Reset() {
 	*x = BackupBlob{}
-	mi := &file_troupe_v1_backup_proto_msgTypes[6]
+	mi := &file_troupe_v1_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +625,7 @@ func (x *BackupBlob) String() string {
 func (*BackupBlob) ProtoMessage() {}
 
 func (x *BackupBlob) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_backup_proto_msgTypes[6]
+	mi := &file_troupe_v1_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +638,7 @@ func (x *BackupBlob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBlob.ProtoReflect.Descriptor instead.
 func (*BackupBlob) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{6}
+	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupBlob) GetManifest() uint64 {
@@ -605,7 +682,7 @@ type BackupEvent struct {
 
 func (x *BackupEvent) Reset() {
 	*x = BackupEvent{}
-	mi := &file_troupe_v1_backup_proto_msgTypes[7]
+	mi := &file_troupe_v1_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -617,7 +694,7 @@ func (x *BackupEvent) String() string {
 func (*BackupEvent) ProtoMessage() {}
 
 func (x *BackupEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_backup_proto_msgTypes[7]
+	mi := &file_troupe_v1_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -630,7 +707,7 @@ func (x *BackupEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupEvent.ProtoReflect.Descriptor instead.
 func (*BackupEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupEvent) GetTime() int64 {
@@ -675,14 +752,21 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\fannouncement\x18\x05 \x01(\v2\x1d.troupe.v1.BackupAnnouncementR\fannouncement\x12-\n" +
 	"\x06shards\x18\x06 \x03(\v2\x15.troupe.v1.BackupPlanR\x06shards\x12(\n" +
 	"\x10hold_limit_nanos\x18\a \x01(\x03R\x0eholdLimitNanos\x12!\n" +
-	"\finline_limit\x18\b \x01(\rR\vinlineLimit\"\xba\x01\n" +
+	"\finline_limit\x18\b \x01(\rR\vinlineLimit\"\xec\x01\n" +
 	"\x12BackupAnnouncement\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\rR\tcondition\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\fR\x06reason\x12\x1a\n" +
 	"\bmanifest\x18\x03 \x01(\x04R\bmanifest\x12\x14\n" +
 	"\x05round\x18\x04 \x01(\x04R\x05round\x12\x14\n" +
 	"\x05point\x18\x05 \x01(\x03R\x05point\x12&\n" +
-	"\x0fpoint_age_nanos\x18\x06 \x01(\x03R\rpointAgeNanos\"\x8d\x01\n" +
+	"\x0fpoint_age_nanos\x18\x06 \x01(\x03R\rpointAgeNanos\x120\n" +
+	"\x05owner\x18\a \x01(\v2\x1a.troupe.v1.BackupOwnershipR\x05owner\"~\n" +
+	"\x0fBackupOwnership\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\fR\x04name\x12\x14\n" +
+	"\x05point\x18\x03 \x01(\x03R\x05point\x12\x16\n" +
+	"\x06active\x18\x04 \x01(\bR\x06active\x12\x19\n" +
+	"\btaken_at\x18\x05 \x01(\x03R\atakenAt\"\x8d\x01\n" +
 	"\n" +
 	"BackupPlan\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
@@ -691,10 +775,9 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\tbase_from\x18\x04 \x01(\x04R\bbaseFrom\"E\n" +
 	"\x0fBacklogPosition\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x1a\n" +
-	"\bchecksum\x18\x02 \x01(\aR\bchecksum\"\xe1\x01\n" +
+	"\bchecksum\x18\x02 \x01(\aR\bchecksum\"\xc6\x01\n" +
 	"\x0eBackupResponse\x12\x18\n" +
-	"\achanged\x18\x01 \x01(\bR\achanged\x12\x19\n" +
-	"\bhas_keys\x18\x02 \x01(\bR\ahasKeys\x12!\n" +
+	"\achanged\x18\x01 \x01(\bR\achanged\x12!\n" +
 	"\fhold_expired\x18\x03 \x01(\bR\vholdExpired\x12/\n" +
 	"\x06shards\x18\x04 \x03(\v2\x17.troupe.v1.BackupReportR\x06shards\x12\x16\n" +
 	"\x06inline\x18\x05 \x01(\fR\x06inline\x12.\n" +
@@ -735,32 +818,34 @@ func file_troupe_v1_backup_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_backup_proto_rawDescData
 }
 
-var file_troupe_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_troupe_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_troupe_v1_backup_proto_goTypes = []any{
 	(*BackupRequest)(nil),      // 0: troupe.v1.BackupRequest
 	(*BackupAnnouncement)(nil), // 1: troupe.v1.BackupAnnouncement
-	(*BackupPlan)(nil),         // 2: troupe.v1.BackupPlan
-	(*BacklogPosition)(nil),    // 3: troupe.v1.BacklogPosition
-	(*BackupResponse)(nil),     // 4: troupe.v1.BackupResponse
-	(*BackupReport)(nil),       // 5: troupe.v1.BackupReport
-	(*BackupBlob)(nil),         // 6: troupe.v1.BackupBlob
-	(*BackupEvent)(nil),        // 7: troupe.v1.BackupEvent
+	(*BackupOwnership)(nil),    // 2: troupe.v1.BackupOwnership
+	(*BackupPlan)(nil),         // 3: troupe.v1.BackupPlan
+	(*BacklogPosition)(nil),    // 4: troupe.v1.BacklogPosition
+	(*BackupResponse)(nil),     // 5: troupe.v1.BackupResponse
+	(*BackupReport)(nil),       // 6: troupe.v1.BackupReport
+	(*BackupBlob)(nil),         // 7: troupe.v1.BackupBlob
+	(*BackupEvent)(nil),        // 8: troupe.v1.BackupEvent
 }
 var file_troupe_v1_backup_proto_depIdxs = []int32{
-	1, // 0: troupe.v1.BackupRequest.announcement:type_name -> troupe.v1.BackupAnnouncement
-	2, // 1: troupe.v1.BackupRequest.shards:type_name -> troupe.v1.BackupPlan
-	3, // 2: troupe.v1.BackupPlan.archived:type_name -> troupe.v1.BacklogPosition
-	5, // 3: troupe.v1.BackupResponse.shards:type_name -> troupe.v1.BackupReport
-	7, // 4: troupe.v1.BackupResponse.events:type_name -> troupe.v1.BackupEvent
-	3, // 5: troupe.v1.BackupReport.end:type_name -> troupe.v1.BacklogPosition
-	6, // 6: troupe.v1.BackupReport.section_blob:type_name -> troupe.v1.BackupBlob
-	6, // 7: troupe.v1.BackupReport.base_blob:type_name -> troupe.v1.BackupBlob
-	3, // 8: troupe.v1.BackupReport.base_position:type_name -> troupe.v1.BacklogPosition
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	1,  // 0: troupe.v1.BackupRequest.announcement:type_name -> troupe.v1.BackupAnnouncement
+	3,  // 1: troupe.v1.BackupRequest.shards:type_name -> troupe.v1.BackupPlan
+	2,  // 2: troupe.v1.BackupAnnouncement.owner:type_name -> troupe.v1.BackupOwnership
+	4,  // 3: troupe.v1.BackupPlan.archived:type_name -> troupe.v1.BacklogPosition
+	6,  // 4: troupe.v1.BackupResponse.shards:type_name -> troupe.v1.BackupReport
+	8,  // 5: troupe.v1.BackupResponse.events:type_name -> troupe.v1.BackupEvent
+	4,  // 6: troupe.v1.BackupReport.end:type_name -> troupe.v1.BacklogPosition
+	7,  // 7: troupe.v1.BackupReport.section_blob:type_name -> troupe.v1.BackupBlob
+	7,  // 8: troupe.v1.BackupReport.base_blob:type_name -> troupe.v1.BackupBlob
+	4,  // 9: troupe.v1.BackupReport.base_position:type_name -> troupe.v1.BacklogPosition
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_backup_proto_init() }
@@ -774,7 +859,7 @@ func file_troupe_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_backup_proto_rawDesc), len(file_troupe_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2425,7 +2425,14 @@ type CatalogUpstream struct {
 	RequestedBy []byte                `protobuf:"bytes,5,opt,name=requested_by,json=requestedBy,proto3" json:"requested_by,omitempty"`
 	State       CatalogUpstream_State `protobuf:"varint,6,opt,name=state,proto3,enum=troupe.v1.CatalogUpstream_State" json:"state,omitempty"`
 	// The ID of the last import that was stopped while its data was incomplete.
-	AbandonedId   []byte `protobuf:"bytes,7,opt,name=abandoned_id,json=abandonedId,proto3" json:"abandoned_id,omitempty"`
+	AbandonedId []byte `protobuf:"bytes,7,opt,name=abandoned_id,json=abandonedId,proto3" json:"abandoned_id,omitempty"`
+	// The archive in which this cluster has yet to record its promotion, and the owner ID that it replaces there.
+	PromotionUrl      []byte `protobuf:"bytes,8,opt,name=promotion_url,json=promotionUrl,proto3" json:"promotion_url,omitempty"`
+	PromotionReplaces []byte `protobuf:"bytes,9,opt,name=promotion_replaces,json=promotionReplaces,proto3" json:"promotion_replaces,omitempty"`
+	// When a standby of this cluster was last promoted, in Unix milliseconds, and whether clients cannot write because of
+	// that.
+	SupersededAt  int64 `protobuf:"varint,10,opt,name=superseded_at,json=supersededAt,proto3" json:"superseded_at,omitempty"`
+	Superseded    bool  `protobuf:"varint,11,opt,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2518,6 +2525,34 @@ func (x *CatalogUpstream) GetAbandonedId() []byte {
 		return x.AbandonedId
 	}
 	return nil
+}
+
+func (x *CatalogUpstream) GetPromotionUrl() []byte {
+	if x != nil {
+		return x.PromotionUrl
+	}
+	return nil
+}
+
+func (x *CatalogUpstream) GetPromotionReplaces() []byte {
+	if x != nil {
+		return x.PromotionReplaces
+	}
+	return nil
+}
+
+func (x *CatalogUpstream) GetSupersededAt() int64 {
+	if x != nil {
+		return x.SupersededAt
+	}
+	return 0
+}
+
+func (x *CatalogUpstream) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
+	}
+	return false
 }
 
 type isCatalogUpstream_Source interface {
@@ -2627,8 +2662,10 @@ func (x *CatalogImport) GetSynced() bool {
 
 // CatalogStandby makes the cluster follow a backup archive.
 type CatalogStandby struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ArchiveUrl    []byte                 `protobuf:"bytes,1,opt,name=archive_url,json=archiveUrl,proto3" json:"archive_url,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ArchiveUrl []byte                 `protobuf:"bytes,1,opt,name=archive_url,json=archiveUrl,proto3" json:"archive_url,omitempty"`
+	// Lets the standby delete the keys that the cluster had when it was started.
+	Replace       bool `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2668,6 +2705,13 @@ func (x *CatalogStandby) GetArchiveUrl() []byte {
 		return x.ArchiveUrl
 	}
 	return nil
+}
+
+func (x *CatalogStandby) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
 }
 
 // CatalogFunctionSwap replaces all function libraries if they are still at the given version.
@@ -5456,7 +5500,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"'\n" +
 	"\x11CatalogScriptLoad\x12\x12\n" +
 	"\x04body\x18\x01 \x01(\fR\x04body\"\x14\n" +
-	"\x12CatalogScriptFlush\"\xe8\x02\n" +
+	"\x12CatalogScriptFlush\"\x81\x04\n" +
 	"\x0fCatalogUpstream\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
 	"\x06import\x18\x02 \x01(\v2\x18.troupe.v1.CatalogImportH\x00R\x06import\x125\n" +
@@ -5464,7 +5508,14 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\fR\x02id\x12!\n" +
 	"\frequested_by\x18\x05 \x01(\fR\vrequestedBy\x126\n" +
 	"\x05state\x18\x06 \x01(\x0e2 .troupe.v1.CatalogUpstream.StateR\x05state\x12!\n" +
-	"\fabandoned_id\x18\a \x01(\fR\vabandonedId\"8\n" +
+	"\fabandoned_id\x18\a \x01(\fR\vabandonedId\x12#\n" +
+	"\rpromotion_url\x18\b \x01(\fR\fpromotionUrl\x12-\n" +
+	"\x12promotion_replaces\x18\t \x01(\fR\x11promotionReplaces\x12#\n" +
+	"\rsuperseded_at\x18\n" +
+	" \x01(\x03R\fsupersededAt\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\v \x01(\bR\n" +
+	"superseded\"8\n" +
 	"\x05State\x12\x0e\n" +
 	"\n" +
 	"STATE_DOWN\x10\x00\x12\x11\n" +
@@ -5477,10 +5528,11 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04host\x18\x03 \x01(\fR\x04host\x12\x12\n" +
 	"\x04port\x18\x04 \x01(\rR\x04port\x12\x19\n" +
 	"\bmay_scan\x18\x05 \x01(\bR\amayScan\x12\x16\n" +
-	"\x06synced\x18\x06 \x01(\bR\x06synced\"1\n" +
+	"\x06synced\x18\x06 \x01(\bR\x06synced\"K\n" +
 	"\x0eCatalogStandby\x12\x1f\n" +
 	"\varchive_url\x18\x01 \x01(\fR\n" +
-	"archiveUrl\"h\n" +
+	"archiveUrl\x12\x18\n" +
+	"\areplace\x18\x02 \x01(\bR\areplace\"h\n" +
 	"\x13CatalogFunctionSwap\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x127\n" +
 	"\tlibraries\x18\x03 \x03(\v2\x19.troupe.v1.CatalogLibraryR\tlibraries\"e\n" +

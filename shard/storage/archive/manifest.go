@@ -19,15 +19,16 @@ import (
 type Manifest struct {
 	Stamp
 	// Round is random. It tells the nodes whether the manifest is the result of the round in which they took part.
+	// It is 0 if the manifest only records a takeover.
 	Round uint64 `json:"round"`
 	// Interval is the longest time that the owner means to let pass before the next manifest, in nanoseconds.
 	Interval time.Duration `json:"interval"`
 
 	Owner Owner `json:"owner"`
-	// OwnedSince is the number of the first manifest with the owner's Origin.
+	// OwnedSince is the number of the manifest with which the owner began the archive or took it over.
 	OwnedSince uint64 `json:"owned_since"`
-	// FormerOwners holds the Owner.Origin of the clusters that must not write to the archive again.
-	FormerOwners []string `json:"former_owners,omitempty"`
+	// Takeovers describes how the former owners lost the archive, oldest first.
+	Takeovers []Takeover `json:"takeovers,omitempty"`
 
 	// Loading means that an import was replacing the cluster's keys, so the ranges have only some of them.
 	Loading bool `json:"loading,omitzero"`
@@ -53,16 +54,6 @@ type Manifest struct {
 type Stamp struct {
 	Number uint64    `json:"number"`
 	Time   time.Time `json:"time"` // in whole milliseconds, by the clock of the node that wrote the manifest
-}
-
-// Owner identifies the cluster that has written a manifest.
-type Owner struct {
-	Name string `json:"name"` // the value of --cluster
-	// Origin is the ID that the cluster had when it was created, and ID its current one. They differ once the cluster
-	// has been recovered from a loss of quorum, which Recoveries counts.
-	Origin     string `json:"origin"`
-	ID         string `json:"id"`
-	Recoveries int    `json:"recoveries,omitzero"`
 }
 
 // Retention says how far back an archive can be restored.
@@ -135,6 +126,27 @@ const (
 
 // HasBase reports whether the range has a base backup.
 func (r *Range) HasBase() bool { return r.Base != Base{} }
+
+// Successor returns the manifest that follows m, with the fields that describe the archive as a whole. It has no
+// ranges yet. Its time is now, unless that is not later than the time of m. m may be nil.
+func (m *Manifest) Successor(now time.Time) *Manifest {
+	now = now.UTC().Truncate(time.Millisecond)
+	if m == nil {
+		return &Manifest{Stamp: Stamp{1, now}, OwnedSince: 1}
+	}
+	next := &Manifest{
+		Stamp: Stamp{m.Number + 1, now}, Interval: m.Interval, Owner: m.Owner, OwnedSince: m.OwnedSince,
+		Takeovers: m.Takeovers, LastPoint: m.LastPoint, Retention: m.Retention, State: m.State,
+		PreviousEvents: m.PreviousEvents,
+	}
+	if !now.After(m.Time) {
+		next.Time = m.Time.Add(time.Millisecond)
+	}
+	if len(m.Events) > 0 {
+		next.PreviousEvents = m.Number
+	}
+	return next
+}
 
 // IsPoint reports whether the manifest is a restore point.
 func (m *Manifest) IsPoint() bool {

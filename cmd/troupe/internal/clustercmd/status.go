@@ -105,8 +105,8 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 		fmt.Fprintln(w, "\nThe state of backups is unknown without quorum. `troupe backup list URL` still works.")
 		return
 	}
-	if b.State == stats.BackupFenced && st.Standby != nil {
-		fmt.Fprintf(w, "\nBackups to %s begin about a minute after this standby is promoted.\n", b.URL)
+	if b.AwaitsPromotion(st.Standby) {
+		fmt.Fprintf(w, "\nBackups to %s begin when this standby is promoted.\n", b.URL)
 		return
 	}
 	point := "there is no restore point yet"

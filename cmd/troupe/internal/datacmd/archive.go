@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/backup/restore"
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/memory"
+	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -233,6 +234,8 @@ func backupListCommand() *cobra.Command {
 					h.Incomplete)
 			}
 			r.printRange(h)
+			r.printf("The archive belongs to cluster %.64q (owner ID %s).", stats.Printable(h.Latest.Owner.Name),
+				h.Latest.OwnerID())
 			return printable(r.printEvents(h, time.Time{}, limit, "raise --events to see them"))
 		},
 	}

@@ -142,8 +142,12 @@ func (r *restoreRun) apply(state *archive.State, path string) error {
 	if !r.merge.given() {
 		r.addKeyPatterns(state)
 	}
-	if err := r.load(path); err != nil || !r.users {
+	if err := r.load(path); err != nil {
 		return err
+	}
+	r.suggestTakeover() // The operator's user may lose the permission for this afterwards.
+	if !r.users {
+		return nil
 	}
 	return r.restoreUsers(state.Users)
 }
@@ -158,6 +162,9 @@ func (r *restoreRun) choosePoint(url string) (h *restore.History, m *archive.Man
 		since := h.Newest().Time.Add(-recentEventsPeriod)
 		more := fmt.Sprintf("run `troupe backup list %s` to see them", suggest.Quote(url))
 		if err := r.printEvents(h, since, maxRecentEvents, more); err != nil {
+			return nil, nil, err
+		}
+		if err := requireTimeAcrossTakeover(h); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/backup/restore"
-	"github.com/troupedb/troupe/gateway/backup/standby"
 	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
-// promotionTimeout is how long `standby promote` waits while the standby applies the remaining points.
-const promotionTimeout = time.Hour
+// archiveRequestTimeout is how long a command waits while the cluster works on an archive, as in a promotion that has
+// many points to apply.
+const archiveRequestTimeout = time.Hour
 
 // StandbyCommand returns `troupe standby`.
 func StandbyCommand() *cobra.Command {
@@ -50,21 +50,21 @@ func standbyStartCommand(node *cli.NodeClient) *cobra.Command {
 	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "start URL",
-		Short: "Make an empty cluster follow a backup archive",
-		Long: "Makes an empty cluster follow the archive at URL, which is the source's backup-url and which all " +
+		Short: "Make a cluster follow a backup archive",
+		Long: "Makes the cluster follow the archive at URL, which is the source's backup-url and which all " +
 			"nodes must be able to read. The cluster takes the source's keys, functions and key patterns, but not " +
 			"its users or settings. This command waits until clients can read, and the cluster keeps following " +
-			"after it exits.\n\nOn a standby, this command replaces the data with the archive's newest restore point.",
+			"after it exits.\n\nIf the cluster has keys, they are replaced after a confirmation.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.Close()
-			before, err := callStandby[stats.Standby](node, "STATUS")
-			if err == nil && before != nil && before.Phase != stats.StandbyLoading {
-				err = confirmer.Confirm(c, "The cluster is already a standby. Its keys will be replaced with the "+
-					"newest restore point, even if that lacks some of them.")
+			warning, err := standbyStartWarning(node)
+			request := []string{"START", args[0]}
+			if err == nil && warning != "" {
+				request, err = append(request, "REPLACE"), confirmer.Confirm(c, warning)
 			}
 			if err == nil {
-				_, err = callStandby[stats.Standby](node, "START", args[0])
+				_, err = callStandby[stats.Standby](node, request...)
 			}
 			if err != nil {
 				return err
@@ -74,6 +74,23 @@ func standbyStartCommand(node *cli.NodeClient) *cobra.Command {
 	}
 	confirmer.AddFlag(cmd)
 	return cmd
+}
+
+// standbyStartWarning says which keys `standby start` would replace, or returns "" if there are none.
+func standbyStartWarning(node *cli.NodeClient) (string, error) {
+	before, err := callStandby[stats.Standby](node, "STATUS")
+	if err != nil {
+		return "", err
+	}
+	if before != nil && before.Phase != stats.StandbyLoading {
+		return "The cluster is already a standby. Its keys will be replaced with the newest restore point, even if " +
+			"that lacks some of them.", nil
+	}
+	if nonEmpty, err := hasKeys(node); err != nil || !nonEmpty {
+		return "", err
+	}
+	return "All keys and functions of the cluster will be replaced with those of the archive, and clients will not " +
+		"be able to write. To keep a copy, first run `troupe backup before-standby.rdb`.", nil
 }
 
 // awaitStandby shows the standby's progress until it follows its archive.
@@ -151,38 +168,6 @@ func standbyStatusCommand(node *cli.NodeClient) *cobra.Command {
 			return nil
 		},
 	}
-}
-
-func standbyPromoteCommand(node *cli.NodeClient) *cobra.Command {
-	var force bool
-	cmd := &cobra.Command{
-		Use:   "promote",
-		Short: "Apply the remaining restore points and accept writes",
-		Long: "Applies the restore points that the cluster can still read, prints the time of the last one, and " +
-			"lets clients write. It also works if the store is unreachable, but not while the standby is loading. " +
-			"It does not stop the source, so make sure that clients no longer write there.",
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			defer node.Close()
-			node.ExtraReplyTime = promotionTimeout
-			args := []string{"PROMOTE"}
-			if force {
-				args = append(args, "FORCE")
-			}
-			result, err := callStandby[standby.Promotion](node, args...)
-			if err != nil {
-				return err
-			}
-			r := newImportRun(c, node)
-			r.printf("Promoted at restore point %s. Clients can write.", restore.FormatTime(result.Point))
-			if result.Incomplete != "" {
-				r.printf("The archive may have later points, which were not applied: %s.", result.Incomplete)
-			}
-			return nil
-		},
-	}
-	cmd.Flags().BoolVar(&force, "force", false, "keep the current restore point, without reading the archive")
-	return cmd
 }
 
 func standbyResetCommand(node *cli.NodeClient) *cobra.Command {

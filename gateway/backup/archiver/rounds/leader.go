@@ -22,9 +22,8 @@ type View struct {
 	Owner    archive.Owner
 	// Interval and Retention are the values of backup-interval and backup-retention.
 	Interval, Retention time.Duration
-	// Following is true while the cluster's keys come from elsewhere, as in an import. Loading is true while that
-	// has delivered only some of them.
-	Following, Loading bool
+	// Loading is true while an import or a standby has delivered only some of the cluster's keys.
+	Loading bool
 	// State returns the cluster's current state.
 	State func() *archive.State
 }
@@ -77,10 +76,10 @@ type Leader struct {
 	stale     bool              // The archive must be opened before the next round.
 	last      *archive.Manifest // the newest manifest, or nil
 	lastSeen  time.Duration     // when last was created or first read
+	checkedAt time.Duration     // when the archive was last opened, or a manifest was created
 	// pointAt is when last.LastPoint was taken, by View.Elapsed. A point's age must rise even if an earlier leader's
 	// clock has put the times of the manifests in the future.
 	pointAt time.Duration
-	hasKeys bool            // as of the last probe
 	events  []archive.Event // from nodes without shards, for the next manifest; at most MaxEvents
 
 	round         round
@@ -93,14 +92,15 @@ type Leader struct {
 
 // round is the state of the round in progress.
 type round struct {
-	id       uint64
-	demanded bool // A node has requested this round; see Hurry.
-	began    time.Duration
-	topology *topology.Topology
-	nodes    []Call // the probes of the nodes that have shards
-	state    *archive.State
-	loading  bool      // View.Loading was set just before or after the hold
-	time     time.Time // when all nodes were holding
+	id        uint64
+	demanded  bool // A node has requested this round; see Hurry.
+	checkOnly bool // The round is not due, and ends once the archive has been opened.
+	began     time.Duration
+	topology  *topology.Topology
+	nodes     []Call // the probes of the nodes that have shards
+	state     *archive.State
+	loading   bool      // View.Loading was set just before or after the hold
+	time      time.Time // when all nodes were holding
 }
 
 // failure describes the consecutive rounds that have failed. It is zero after a success.
@@ -124,12 +124,15 @@ func (l *Leader) Hurry(id uint64) { l.hurried, l.demanded = true, cmp.Or(id, l.d
 func (l *Leader) Tick(v View) Action {
 	// The round that is due was scheduled with the previous interval.
 	l.hurried, l.interval = l.hurried || v.Interval < l.interval, v.Interval
-	if l.phase != idle || v.Elapsed < l.due && (!l.hurried || l.failure.err != nil || l.fencedBecause(v) != "") {
+	// A fenced cluster that asks for a point may have just taken the archive over.
+	due := v.Elapsed >= l.due || l.hurried && l.failure.err == nil && (!l.fenced(v) || l.demanded != 0)
+	checkDue := l.failure.err == nil && v.Elapsed-l.checkedAt >= ownerCheckInterval
+	if l.phase != idle || !due && !checkDue {
 		return nil
 	}
-	l.round = round{id: cmp.Or(l.demanded, v.Random|1), demanded: l.demanded != 0, began: v.Elapsed}
+	l.round = round{id: cmp.Or(l.demanded, v.Random|1), demanded: l.demanded != 0, checkOnly: !due, began: v.Elapsed}
 	l.hurried, l.demanded = false, 0
-	if l.stale || l.fencedBecause(v) != "" {
+	if l.stale || checkDue || l.fenced(v) {
 		l.phase = opening
 		return Open{}
 	}
@@ -147,10 +150,13 @@ func (l *Leader) Opened(v View, archiveID uint64, latest *archive.Manifest, err 
 			l.pointAt = v.Elapsed - min(max(v.Now.Sub(latest.LastPoint.Time), 0), maxPointAge)
 		}
 	}
-	l.archiveID, l.last, l.stale = archiveID, latest, false
-	if l.fencedBecause(v) != "" {
-		l.stale, l.failure = true, failure{} // The owner may write again before the fence would lift.
+	l.archiveID, l.last, l.stale, l.checkedAt = archiveID, latest, false, v.Elapsed
+	switch {
+	case l.fenced(v):
+		l.failure = failure{}
 		return l.announce(v, v.Elapsed+fencedInterval)
+	case l.round.checkOnly:
+		return l.announce(v, l.due)
 	}
 	return l.probe(v)
 }
@@ -199,9 +205,6 @@ var errHoldExpired = errors.New("the nodes did not all respond within the time f
 
 // Responded delivers the results of a Broadcast, in the order of its calls.
 func (l *Leader) Responded(v View, results []Result) Action {
-	if l.phase == probing || l.phase == announcing {
-		l.hasKeys = slices.ContainsFunc(results, func(r Result) bool { return r.HasKeys })
-	}
 	if l.phase == announcing {
 		for _, r := range results {
 			l.events = append(l.events, r.Events[:min(len(r.Events), MaxEvents-len(l.events))]...)
@@ -278,7 +281,7 @@ func (l *Leader) Committed(v View, m *archive.Manifest, err error) Action {
 		}
 		return l.fail(v, err)
 	}
-	l.last, l.lastSeen, l.failure, l.events = m, l.round.began, failure{}, nil
+	l.last, l.lastSeen, l.checkedAt, l.failure, l.events = m, l.round.began, v.Elapsed, failure{}, nil
 	if m.IsPoint() {
 		l.pointAt = l.round.began
 	}
@@ -308,6 +311,7 @@ func (l *Leader) Failures() (rounds int, last error) { return l.failedRounds, l.
 
 // Announcement returns the state of the cluster's backups.
 func (l *Leader) Announcement(v View) (a Announcement) {
+	a.Owner = l.ownership(v)
 	if m := l.own(v); m != nil {
 		a.Manifest, a.Round = m.Number, m.Round
 		if m.LastPoint.Number >= m.OwnedSince {
@@ -315,12 +319,14 @@ func (l *Leader) Announcement(v View) (a Announcement) {
 		}
 		if m.Loading {
 			a.Reason = "an import or a restore is loading its keys"
+		} else if m.IsTakeover() {
+			a.Reason = "all shards are waiting for a base backup"
 		} else if !m.IsPoint() {
 			a.Reason = fmt.Sprintf("%d of %d shards are waiting for a base backup", withoutBase(m), len(m.Ranges))
 		}
 	}
-	if reason := l.fencedBecause(v); reason != "" {
-		a.Condition, a.Reason = Fenced, reason
+	if l.fenced(v) {
+		a.Condition, a.Reason = Fenced, "the archive belongs to another cluster"
 	} else if l.failure.err != nil && v.Elapsed-l.failure.since >= failingAfter {
 		a.Condition, a.Reason = Failing, l.failure.err.Error()
 	}

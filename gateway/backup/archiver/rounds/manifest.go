@@ -24,7 +24,7 @@ const maxManifestEvents = 512
 // mean nothing across owners, so only slots are compared.
 func (l *Leader) continued(v View, topo *topology.Topology, shard int) *archive.Range {
 	r := l.own(v).Covering(topo.Range(shard))
-	if r == nil || topo.Assignments[shard].LostBefore > r.LostBefore {
+	if r == nil || l.last.IsTakeover() || topo.Assignments[shard].LostBefore > r.LostBefore {
 		return nil
 	}
 	return r
@@ -53,21 +53,8 @@ func baseFrom(r *archive.Range, now time.Time) uint64 {
 
 // nextManifest builds the manifest of a round from the results of its uploads.
 func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
-	m := &archive.Manifest{
-		Stamp: archive.Stamp{Number: 1, Time: l.round.time.UTC().Truncate(time.Millisecond)}, Round: l.round.id,
-		Interval: max(v.Interval, idleInterval), Owner: v.Owner, Loading: l.round.loading,
-	}
-	if last := l.last; last != nil {
-		m.Number = last.Number + 1
-		if !m.Time.After(last.Time) {
-			m.Time = last.Time.Add(time.Millisecond)
-		}
-		m.LastPoint, m.Retention, m.State = last.LastPoint, last.Retention, last.State
-		m.PreviousEvents = last.PreviousEvents
-		if len(last.Events) > 0 {
-			m.PreviousEvents = last.Number
-		}
-	}
+	m := l.last.Successor(l.round.time)
+	m.Round, m.Interval, m.Loading = l.round.id, max(v.Interval, idleInterval), l.round.loading
 	l.publishRetention(m)
 	l.recordOwner(v, m)
 	l.recordLosses(v, m)
@@ -86,6 +73,10 @@ func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 	// Times order the manifests as their numbers do (backup.md, invariant 6).
 	if invariants.Enabled && l.last != nil && m.Time.Sub(l.last.Time) < time.Millisecond {
 		panic(fmt.Sprintf("rounds: manifest %d at %v follows one at %v", m.Number, m.Time, l.last.Time))
+	}
+	// A round never changes the owner (backup.md, invariant 10).
+	if invariants.Enabled && l.fenced(v) {
+		panic(fmt.Sprintf("rounds: manifest %d would continue the archive of another cluster", m.Number))
 	}
 	return m
 }
@@ -128,7 +119,7 @@ func (l *Leader) addRanges(v View, m *archive.Manifest, results []Result) {
 		m.Events = append(m.Events, result.Events...)
 	}
 	slices.SortFunc(m.Ranges, func(a, b archive.Range) int { return a.First - b.First })
-	if gaps > 0 && l.own(v) != nil {
+	if gaps > 0 && l.last != nil && !l.last.IsTakeover() {
 		addEvent(m, archive.GapEvent, "The history of %d of %d shards has a gap", gaps, len(m.Ranges))
 	}
 }

@@ -45,6 +45,15 @@ type Announcement struct {
 	// Point is the time of the cluster's newest restore point, or zero. PointAge is its age by the leader's clock.
 	Point    time.Time
 	PointAge time.Duration
+	Owner    Ownership
+}
+
+// Ownership describes the owner of the archive, which may be this cluster.
+type Ownership struct {
+	ID, Name string    // see archive.Manifest.OwnerID and archive.Owner
+	Point    time.Time // the archive's newest restore point, or zero
+	Active   bool      // The owner's next manifest is not overdue.
+	TakenAt  time.Time // when this cluster last lost the archive, or zero if it never has
 }
 
 // Condition is the state of a cluster's backups.
@@ -74,7 +83,7 @@ type Plan struct {
 // Response is a node's response to a Request.
 type Response struct {
 	// In a probe, Changed means that the node has something to add to the archive.
-	Changed, HasKeys bool
+	Changed bool
 	// Events is set in an upload or, by a node without shards, in a probe that only announces.
 	Events []archive.Event
 

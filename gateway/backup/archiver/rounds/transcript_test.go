@@ -21,11 +21,12 @@ import (
 //	tick DURATION            lets time pass, and ticks
 //	hurry                    delivers a node's request for a round
 //	opened [error]           delivers the result of Open, with the newest manifest that has been stored
-//	respond RESULT...        delivers the results of a Broadcast: ok, changed, keys, expired, error, gap, or an
+//	respond RESULT...        delivers the results of a Broadcast: ok, changed, expired, error, gap, or an
 //	                         offset, optionally followed by /MANIFEST for a base backup that is consistent there
 //	committed [lost]         delivers the result of Commit; a lost reply means that the manifest has been stored
 //	round RESULT...          runs a round to its end with the given results of the upload, and shows only the Commit
 //	become NAME ID [RECOVERIES]  replaces the leader by one of the given cluster; the origin is the ID's first letter
+//	take-over                stores a manifest that makes the cluster the owner
 //	lose SHARD               makes a shard lose data
 //	down NODE                marks a node down
 //	loading yes|no           begins or ends the loading of an import
@@ -90,6 +91,8 @@ func (h *harness) change(words []string, d time.Duration) {
 	case "become":
 		h.leader = NewLeader("/archive")
 		v.Owner = archive.Owner{Name: words[1], Origin: words[2][:1], ID: words[2], Recoveries: number}
+	case "take-over":
+		h.stored = h.stored.TakenOver(archive.Claim{Owner: v.Owner}, v.Now)
 	case "lose":
 		topo.Assignments[number].LostBefore++
 		topo.Losses = append(topo.Losses, topology.Loss{ID: uint64(len(topo.Losses) + 1), Shards: 1})
@@ -114,7 +117,7 @@ func errorIf(failed bool) error {
 func results(words []string) (list []Result) {
 	for _, word := range words {
 		r := Result{Err: errorIf(word == "error")}
-		r.Changed, r.HasKeys, r.HoldExpired = word == "changed", word == "changed" || word == "keys", word == "expired"
+		r.Changed, r.HoldExpired = word == "changed", word == "expired"
 		report := Report{Continues: word != "gap"}
 		if n, _ := fmt.Sscanf(word, "%d/%d", &report.End.Offset, &report.Base.Blob.Manifest); n == 2 {
 			report.Base.Position = backlog.Position{Offset: report.End.Offset}
@@ -143,7 +146,7 @@ func (h *harness) round(uploads []string) string {
 	h.run([]string{"respond", "ok", "ok"})
 	commit := h.run(slices.Concat([]string{"respond"}, uploads))
 	h.run([]string{"committed"})
-	h.run([]string{"respond", "keys", "keys"})
+	h.run([]string{"respond", "ok", "ok"})
 	return commit
 }
 
