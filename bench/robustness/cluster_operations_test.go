@@ -175,25 +175,23 @@ func TestStopClusterWithHungNode(t *testing.T) {
 	}
 }
 
-// The status lists an override, and once it is removed, each node returns to its own flag.
+// The status lists an override, and once it is removed, all nodes return to the value that they had.
 func TestUnsetOverride(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, "--shards", "2")
 	first, second := c.nodes[0], c.nodes[1]
-	second.wrap = func(cmd *exec.Cmd) { cmd.Args = append(cmd.Args, "--timeout", "500") }
+	first.withFlags("--timeout", "400")
+	second.withFlags("--timeout", "500")
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	first.expectCLI("status", 0, "The nodes disagree about timeout.")
+	before := first.setting("timeout")
 	first.mustDo("CONFIG", "SET", "timeout", "100", "masterauth", "secret")
 	first.expectCLI("status", 0, "500 on n2")
 	if report := first.mustDo("TROUPE", "STATS", "1", "0"); strings.Contains(report, `"secret"`) {
 		t.Errorf("the stats reveal a password: %s", report)
 	}
 	first.expectCLI("unset replication-factor", 1, "cannot be unset")
-	first.expectCLI("unset timeout masterauth", 0, "its own value")
-	for n, want := range map[*node]string{first: "0", second: "500"} {
-		if got, err := n.client(1).ConfigGet(t.Context(), "timeout").Result(); err != nil || got["timeout"] != want {
-			t.Errorf("%s has %v (%v), want %s", n.name, got, err, want)
-		}
-	}
+	first.expectCLI("unset timeout masterauth", 0, "now decide")
+	c.awaitSetting("timeout", before)
 }

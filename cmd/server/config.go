@@ -146,11 +146,13 @@ const (
 	maxMaxClients = 1 << 20
 )
 
+const defaultEvictionPolicy = "noeviction"
+
 // DefaultConfig returns the default startup configuration, which is that of an isolated node.
 func DefaultConfig() Config {
 	return Config{
 		Bind: "127.0.0.1", Port: 6379, Cluster: &ClusterConfig{Cluster: "troupe", Isolated: true},
-		ClientConfig: ClientConfig{MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: "noeviction"},
+		ClientConfig: ClientConfig{MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: defaultEvictionPolicy},
 	}
 }
 

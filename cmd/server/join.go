@@ -140,6 +140,7 @@ func (n *Node) bootstrapOptions(cfg *Config) cluster.BootstrapOptions {
 	return cluster.BootstrapOptions{
 		Witness: cfg.Cluster.Witness, Isolated: cfg.Cluster.Isolated, Slots: cfg.initialSlots(),
 		PasswordHash: passwordHash, CheckPassword: users.PasswordChecker(n.Server.Table),
+		Configured:      n.Settings.Named(),
 		InitialSettings: func() []string { return slices.Concat(initial, n.saver.BootstrapSettings()) },
 		Prepare: func(ctx context.Context, slots *topology.Slots, epochs []uint64) (bool, error) {
 			return n.saver.Load(ctx, slots, epochs, cfg.Progress)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/node/audit"
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/filebudget"
@@ -56,13 +57,18 @@ func (n *Node) initialSettings(cfg *Config, maxClients int64) map[string]string 
 		"requirepass":          cfg.RequirePass,
 		"aclfile":              cfg.Users.File,
 		"enable-debug-command": cfg.EnableDebug,
-		"maxmemory-policy":     cfg.MaxMemoryPolicy,
-		"save":                 cfg.Dump.Save,
 		"dir":                  cfg.Dump.Dir,
 		"dbfilename":           cmp.Or(cfg.Dump.Name, defaultDumpName),
 	}
 	if n.storage.Durable() {
 		initial["appendonly"] = "yes"
+	}
+	// The cluster takes every entry for the operator's choice, so defaults are left out.
+	if cfg.MaxMemoryPolicy != defaultEvictionPolicy {
+		initial["maxmemory-policy"] = cfg.MaxMemoryPolicy
+	}
+	if cfg.Dump.Save != "" {
+		initial["save"] = cfg.Dump.Save
 	}
 	if cfg.Dump.Sync != "" {
 		initial["appendfsync"] = cfg.Dump.Sync
@@ -76,12 +82,18 @@ func (n *Node) initialSettings(cfg *Config, maxClients int64) map[string]string 
 	return initial
 }
 
-// adoptClusterSettings applies the cluster's settings, given as name-value pairs. If the cluster defines no users, or
-// no value for a catalog-only setting, the defaults apply instead of this node's startup values.
-func (n *Node) adoptClusterSettings(pairs []string) {
-	pairs = slices.Concat(config.UserSettings(acl.Stored{}), config.Defaults(config.CatalogOnly), pairs)
+// adoptClusterSettings applies the cluster's settings. If the cluster defines no users, or no value for a
+// catalog-only setting, the defaults apply instead of this node's startup values.
+func (n *Node) adoptClusterSettings(state *cluster.Snapshot) {
+	pairs := slices.Concat(config.UserSettings(acl.Stored{}), config.Defaults(config.CatalogOnly), state.Settings)
 	resets := n.Settings.Value(config.AccessResets)
-	if err := n.Settings.AdoptAll(pairs); err != nil {
+	var err error
+	if n.cluster == nil { // A TestCatalog has no members from whose values it could choose.
+		err = n.Settings.AdoptAll(pairs)
+	} else {
+		err = n.Settings.AdoptAsMember(pairs, state.Chosen, state.Topology.Self)
+	}
+	if err != nil {
 		n.log.Warn("cannot apply some cluster settings on this node", "error", err)
 	}
 	if labels := n.Settings.Value(config.AccessResets); labels != resets && !n.Server.Loading.Active() {

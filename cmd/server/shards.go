@@ -173,7 +173,7 @@ type subscriber struct {
 func (s subscriber) Apply(prev, next cluster.Snapshot) {
 	first := prev.Topology == nil
 	if first || next.SettingsEpoch != prev.SettingsEpoch {
-		s.n.adoptClusterSettings(next.Settings)
+		s.n.adoptClusterSettings(&next)
 	}
 	s.n.UpstreamState.Apply(next.Upstream)
 	// This precedes the topology, because SCRIPT FLUSH replies once the topology has reached the epoch of the flush.

@@ -17,7 +17,7 @@ func TestJoinOptionsMatchTheMembers(t *testing.T) {
 		want     string
 	}{
 		{"--port 7000", true, local, ""},
-		{"--dir d --appendfsync always", true, local, "--dir DATA_DIR --appendfsync always"},
+		{"--dir d --appendfsync always --protected-mode no", true, local, "--dir DATA_DIR --protected-mode no"},
 		{`--dir d --appendonly no --save ""`, true, local, `--dir DATA_DIR --appendonly no --save ""`},
 		{"--dir d --appendonly no", true, suggest.Members{SameHost: true, Persistent: true}, "--dir DATA_DIR"},
 		{"--witness", true, suggest.Members{SameHost: true, Persistent: true, Zoned: true},

@@ -226,6 +226,7 @@ func (j *joiner) request(ctx context.Context, bootstrap bool, passwordHash strin
 		}
 		initialSettings := j.opts.initialSettings()
 		e := catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Slots, j.net.selfMember(), at, initialSettings...)
+		catalog.AddConfigured(e, j.opts.Configured)
 		return j.proposer.proposeLocally(ctx, e)
 	}
 	entry := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at)
@@ -234,6 +235,7 @@ func (j *joiner) request(ctx context.Context, bootstrap bool, passwordHash strin
 	entry.GetJoin().Ended = j.endedIncarnation()
 	// A node that is already serving was admitted when it started.
 	entry.GetJoin().AllowEphemeral = j.opts.AllowEphemeral || j.self.serving.Load() != nil
+	catalog.AddConfigured(entry, j.opts.Configured)
 	catalog.AddStoredShards(entry, j.data.storedShards())
 	if j.opts.Disk != nil {
 		j.opts.Disk.RestartInfo().AddTo(entry)

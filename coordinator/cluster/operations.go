@@ -14,6 +14,17 @@ func (c *Cluster) Propose(ctx context.Context, e *catalog.Entry) (catalog.Result
 	return c.proposer.propose(ctx, e)
 }
 
+// Configure replaces Options.Configured in the catalog. It needs no quorum if that would change nothing.
+func (c *Cluster) Configure(ctx context.Context, pairs []string) error {
+	self, _ := c.store.selfMember() // The catalog refuses the entry of a node that is no longer a member.
+	e := catalog.NewConfigure(self.IncarnationID, pairs)
+	if r, unchanged := c.store.preview(e); unchanged {
+		return r.Err()
+	}
+	_, err := c.Propose(ctx, e)
+	return err
+}
+
 // Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is
 // lost.
 func (c *Cluster) Recover(ctx context.Context) error { return c.recoverer.run(ctx) }

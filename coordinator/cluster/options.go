@@ -122,6 +122,8 @@ type BootstrapOptions struct {
 	// InitialSettings returns the settings of a cluster that this node bootstraps, as name-value pairs. It is called
 	// after Prepare, and may be nil.
 	InitialSettings func() []string
+	// Configured holds the cluster-wide settings that this node's flags or file name, as name-value pairs.
+	Configured []string
 	// Prepare, if not nil, is called before the node bootstraps or joins a cluster. If it fails, so does Start.
 	//
 	// If epochs is not nil, it holds the epoch of each shard in slots, and Prepare may load data into them. Prepare

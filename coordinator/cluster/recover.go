@@ -298,6 +298,7 @@ func (rc *recoverer) rebuildCatalog() error {
 	at := rc.opts.Clock.UnixMilli()
 	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, slots, rc.net.selfMember(), at,
 		rc.opts.initialSettings()...)
+	catalog.AddConfigured(bootstrap, rc.opts.Configured)
 	next, err := catalog.Rebuild(bootstrap, rc.self.id.Cluster, rc.self.id.Recoveries, stored)
 	if err != nil {
 		return fmt.Errorf("cannot rebuild the catalog: %w", err)

@@ -15,8 +15,10 @@ type Snapshot struct {
 	// Cluster.Topology returns the current values.
 	Topology  *topology.Topology
 	Functions *catalog.Functions // the function libraries at the epoch of Topology or a later one
-	// Settings holds the cluster's settings as name-value pairs. They last changed at SettingsEpoch.
+	// Settings holds the cluster's settings as name-value pairs, which override Chosen. Neither has changed since
+	// SettingsEpoch.
 	Settings      []string
+	Chosen        []catalog.ChosenSetting
 	SettingsEpoch uint64
 	// Upstream is the state of the import or the standby. It is nil if there has never been one.
 	Upstream *catalog.Upstream
@@ -29,7 +31,7 @@ type Snapshot struct {
 // ReadSharedState updates the fields that are independent of the topology, in a snapshot that is not yet published.
 func (next *Snapshot) ReadSharedState(s *catalog.State) {
 	if next.Settings == nil || s.SettingsEpoch() != next.SettingsEpoch {
-		next.Settings, next.SettingsEpoch = settingPairs(s), s.SettingsEpoch()
+		next.Settings, next.Chosen, next.SettingsEpoch = settingPairs(s), s.ChosenSettings(), s.SettingsEpoch()
 	}
 	next.Functions, next.FlushEpoch = s.Functions(), s.FlushEpoch()
 	next.Upstream = s.Upstream()

@@ -195,3 +195,6 @@ func CatalogOf(node *server.Node) *Catalog { return node.Server.Membership.Clust
 
 func (fixedTopology) CheckRestore(context.Context, *catalog.SlotSizes) error    { return nil }
 func (fixedTopology) PlaceForRestore(context.Context, *catalog.SlotSizes) error { return nil }
+
+// Configure does nothing, because the nodes are not members of the catalog, so each keeps its own startup values.
+func (*member) Configure(context.Context, []string) error { return nil }

@@ -47,7 +47,7 @@ func (s *State) apply(e *Entry) Result {
 // script-load entries. The leader keeps such no-ops out of the log, because they can be large and clients can repeat
 // them at will. A repeated attempt is never a no-op, because its outcome must keep a delayed one from being applied.
 func (s *State) Preview(e *Entry) (r Result, noop bool) {
-	if e.GetSettings() == nil && e.GetSettingsSwap() == nil && e.GetScriptLoad() == nil ||
+	if e.GetSettings() == nil && e.GetSettingsSwap() == nil && e.GetConfigure() == nil && e.GetScriptLoad() == nil ||
 		e.GetIdentity().GetRepeated() {
 		return Result{}, false
 	}
@@ -96,6 +96,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applySettings(c.Settings.GetSettings())
 	case *troupev1.CatalogEntry_SettingsSwap:
 		return s.applySettingsSwap(c.SettingsSwap)
+	case *troupev1.CatalogEntry_Configure:
+		return s.applyConfigure(c.Configure)
 	case *troupev1.CatalogEntry_Upstream:
 		return s.applyUpstream(c.Upstream)
 	case *troupev1.CatalogEntry_ScriptLoad:
@@ -157,6 +159,9 @@ func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
 	if !ok || m.Incarnation == 0 || m.Witness {
 		return refuse(Malformed)
 	}
+	if !s.hasRoomFor(&m, e.GetConfigured()) {
+		return refuse(TooManySettings)
+	}
 	m.Number, m.IncarnationID = 1, s.nextIncarnationID()
 	s.clusterID, s.clusterName, s.members, s.clusterVersion =
 		id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
@@ -169,6 +174,7 @@ func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
 		*s = State{applied: s.applied}
 		return r
 	}
+	s.setConfigured(s.configured.with(&m, e.GetConfigured()))
 	return Result{Changed: true, Number: m.Number}
 }
 

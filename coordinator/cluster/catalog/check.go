@@ -37,7 +37,7 @@ func (s *State) check() error {
 	case max(s.settingsEpoch, s.scriptsEpoch, s.flushEpoch) > s.epoch:
 		return errors.New("settings or scripts epoch is ahead of the catalog epoch")
 	}
-	if err := errors.Join(s.checkMembers(), s.checkShards(), s.checkValues()); err != nil {
+	if err := errors.Join(s.checkMembers(), s.checkShards(), s.checkValues(), s.configured.check()); err != nil {
 		return err
 	}
 	for i := range s.shards {

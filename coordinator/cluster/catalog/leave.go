@@ -66,7 +66,9 @@ func (s *State) remove(m *Member) {
 	s.stopWanting(n)
 	s.dropPrevious(n)
 	s.dropReplicasOn(n)
+	configured := s.configured.without(m)
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })
+	s.setConfigured(configured)
 }
 
 // applyRemove removes a member that is down and reassigns its shards. Those of which no running member has a copy

@@ -22,7 +22,11 @@ const (
 	// of all settings.
 	MaxSettingName  = 128
 	MaxSettingValue = 64 << 10
-	MaxSettingBytes = 120 << 10
+	MaxSettingBytes = 66 << 10
+	// maxConfiguredBytes limits the values from the nodes' flags and files, each of which counts configuredOverhead
+	// besides its name and text. It allows more values than there are cluster-wide settings.
+	maxConfiguredBytes = 54 << 10
+	configuredOverhead = 2*len(memberBitmap{}) + MaxText + 24
 	// MaxUpstreamText limits the total length of the URL, the host and the requester of an import or a standby. It
 	// allows for an access token as the password. maxUpstreamBytes adds room for the other fields of an Upstream.
 	MaxUpstreamText  = 8 << 10

@@ -79,6 +79,9 @@ func TestLargestCatalogFits(t *testing.T) {
 		s.settings = append(s.settings, setting{name, long(MaxSettingBytes/MaxSettings - len(name))})
 	}
 	s.settings = append(s.settings, setting{UsersSetting, long(MaxUsersBytes)})
+	everyone := memberBitmap{len(memberBitmap{}) - 1: 0xff}
+	s.configured = slices.Repeat(configuredValues{{setting{"a", "b"}, true, everyone, everyone, long(MaxText)}},
+		maxConfiguredBytes/(configuredOverhead+2))
 	for range MaxScripts {
 		s.scripts = append(s.scripts, script{"", long(MaxScriptBytes / MaxScripts)})
 	}

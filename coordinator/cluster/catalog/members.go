@@ -75,6 +75,12 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 		return refuse(NameTaken)
 	}
 	if existing != nil {
+		m.Number = existing.Number
+	}
+	if !s.hasRoomFor(&m, e.GetConfigured()) {
+		return refuse(TooManySettings)
+	}
+	if existing != nil {
 		return s.rejoin(existing, m, e)
 	}
 	if len(e.GetStoredShards()) > 0 {
@@ -90,6 +96,7 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	m.Number, m.IncarnationID = topology.MemberNumber(pos+1), s.nextIncarnationID()
 	s.members = slices.Insert(s.members, pos, m)
 	s.peakDataNodes = max(s.peakDataNodes, s.dataNodes())
+	s.setConfigured(s.configured.with(&m, e.GetConfigured()))
 	return Result{Changed: true, Number: m.Number}
 }
 
@@ -168,6 +175,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	s.retireIncarnation(m)
 	next.pastIncarnations, next.LogVersion = m.pastIncarnations, m.LogVersion
 	*m = next
+	s.setConfigured(s.configured.with(m, e.GetConfigured()))
 	return Result{Changed: true, Number: m.Number}
 }
 

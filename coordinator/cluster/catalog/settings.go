@@ -55,10 +55,13 @@ func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 	return r
 }
 
-// removeSettings removes those of the named settings that have a value.
+// removeSettings removes those of the named settings that have a value, and their chosen values that no member names.
 func (s *State) removeSettings(names [][]byte) Result {
 	r := unchanged()
 	for _, name := range names {
+		if s.forgetUnnamed(string(name)) {
+			r = changed()
+		}
 		if i, ok := s.findSetting(string(name)); ok {
 			s.settings, s.settingsEpoch, r = slices.Delete(s.settings, i, i+1), s.epoch+1, changed()
 		}

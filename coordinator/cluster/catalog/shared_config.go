@@ -11,9 +11,10 @@ import (
 
 // sharedConfig holds the cluster-wide CONFIG settings, scripts and functions.
 type sharedConfig struct {
-	settings  []setting // sorted by name
-	scripts   []script  // sorted by SHA1
-	functions *Functions
+	settings   []setting // sorted by name
+	scripts    []script  // sorted by SHA1
+	functions  *Functions
+	configured configuredValues // replaced, never modified
 	// The epochs of the last settings change, script cache change and script flush.
 	settingsEpoch, scriptsEpoch, flushEpoch uint64
 }

@@ -22,7 +22,7 @@ func (s *State) Snapshot() []byte {
 		Functions: s.functions, PeakDataNodes: s.peakDataNodes, ReplicatedEpoch: s.replicatedEpoch,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
 		PlacementMode: uint32(s.mode), Quarantine: s.quarantine.encode(), Upstream: s.upstream,
-		Outcomes: s.requests.outcomes, ForgottenOutcomes: s.requests.forgotten,
+		Outcomes: s.requests.outcomes, ForgottenOutcomes: s.requests.forgotten, Configured: s.configured.encode(),
 	}
 	s.incarnationHistory.encode(e)
 	s.encodeLosses(e)
@@ -123,7 +123,8 @@ func (s *State) Restore(data []byte) error {
 		digest := sha1.Sum(body)
 		next.scripts = append(next.scripts, script{hex.EncodeToString(digest[:]), string(body)})
 	}
-	next.functions, next.upstream = e.GetFunctions(), e.GetUpstream()
+	next.functions, next.upstream, next.configured =
+		e.GetFunctions(), e.GetUpstream(), decodeConfigured(e.GetConfigured())
 	next.requests = requestLog{outcomes: e.GetOutcomes(), forgotten: e.GetForgottenOutcomes()}
 	if err := next.check(); err != nil {
 		return fmt.Errorf("restore catalog: %w", err)

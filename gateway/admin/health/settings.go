@@ -70,6 +70,10 @@ func describeGroups(groups []nodeGroup) string {
 	if len(groups) == 1 {
 		return groups[0].value
 	}
+	return listGroups(groups)
+}
+
+func listGroups(groups []nodeGroup) string {
 	var parts []string
 	for _, g := range groups[:min(len(groups), maxDetailedNodes)] {
 		parts = append(parts, g.value+" on "+namesOrCount(g.nodes))

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/gateway/node/stats"
 )
@@ -21,14 +22,10 @@ func checkZones(c *Cluster) *Finding {
 			"the same zone. Restart each node that lacks a zone with --zone.")
 }
 
-// machineSettings lists the cluster-wide settings whose values follow from each machine's resources by default.
-var machineSettings = []string{"maxmemory", "maxclients"}
-
-// checkSettings reports cluster-wide settings that differ between the flags or files of the data nodes. It ignores a
-// setting that has an override, which applies to all nodes alike.
-func checkSettings(c *Cluster) *Finding {
-	var names, differing, details []string
-	ignored := slices.Clone(machineSettings)
+// comparableSettings returns the names of the settings that are not at their defaults and should be the same in the
+// flags or files of all nodes. It omits those that have an override, because the flags and files then do not matter.
+func (c *Cluster) comparableSettings() (names []string) {
+	ignored := slices.Clone(config.MachineLimits)
 	for i := range c.Nodes {
 		for _, s := range c.Nodes[i].Vitals.Settings {
 			if names = append(names, s.Name); s.Overridden {
@@ -37,16 +34,50 @@ func checkSettings(c *Cluster) *Finding {
 		}
 	}
 	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		groups := c.groupNodes(func(r *stats.NodeReport) string { return FormatSetting(settingOf(r, name).Value) })
-		if len(groups) > 1 && !slices.Contains(ignored, name) {
-			differing, details = append(differing, name), append(details, name+" is "+describeGroups(groups)+".")
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(ignored, name) })
+}
+
+// checkSettings reports cluster-wide settings on which the flags or files of the data nodes disagree with each other,
+// or with the value in force.
+func checkSettings(c *Cluster) *Finding {
+	var differing, details []string
+	for _, name := range c.comparableSettings() {
+		if detail := c.describeDisagreement(name); detail != "" {
+			differing, details = append(differing, name), append(details, detail)
 		}
 	}
 	if len(differing) == 0 {
 		return nil
 	}
 	return warning("settings_differ", "The nodes disagree about "+joinWords(differing)+".",
-		strings.Join(details, " ")+" The cluster's behavior therefore depends on which node has a key or a client. "+
-			"Give all nodes the same flags and files, or set one value for all of them with CONFIG SET.")
+		strings.Join(details, " ")+" That is expected during a rolling restart that changes a flag. Otherwise give "+
+			"all nodes the same flags and files, or set one value for all of them with CONFIG SET.")
+}
+
+// describeDisagreement returns a sentence about a setting, or "" if the nodes agree on it.
+func (c *Cluster) describeDisagreement(name string) string {
+	inForce := c.groupNodes(func(r *stats.NodeReport) string { return FormatSetting(settingOf(r, name).Value) })
+	if len(inForce) > 1 {
+		return name + " is " + describeGroups(inForce) + "."
+	}
+	unnamed := false
+	dissenting := slices.DeleteFunc(c.groupNodes(func(r *stats.NodeReport) string {
+		s := settingOf(r, name)
+		unnamed = unnamed || s.Unnamed
+		switch {
+		case !s.Differs:
+			return ""
+		case s.Own == stats.HiddenValue:
+			return "another value"
+		}
+		return FormatSetting(s.Own)
+	}), func(g nodeGroup) bool { return g.value == "" })
+	prefix := "All nodes use " + name + " " + describeGroups(inForce) + ", but "
+	switch {
+	case len(dissenting) > 0:
+		return prefix + "it is configured as " + listGroups(dissenting) + "."
+	case unnamed:
+		return prefix + "the nodes that were configured with it have left."
+	}
+	return ""
 }

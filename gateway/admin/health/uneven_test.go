@@ -35,6 +35,14 @@ func TestUnevenNodes(t *testing.T) {
 		{onLastNode(stats.Setting{Name: "maxmemory-policy", Value: "allkeys-lru"}), "settings_differ",
 			"maxmemory-policy is allkeys-lru on c; noeviction on a and b."},
 		{onLastNode(stats.Setting{Name: "timeout", Value: "5", Overridden: true}), "healthy", ""},
+		{onLastNode(stats.Setting{Name: "timeout", Value: "0", Own: "5", Differs: true}), "settings_differ",
+			"All nodes use timeout 0, but it is configured as 5 on c."},
+		{func(c *Cluster) {
+			for i := range c.Nodes {
+				c.Nodes[i].Vitals.Settings = []stats.Setting{{Name: "timeout", Value: "5", Own: "5", Unnamed: true}}
+			}
+		}, "settings_differ", "configured with it have left"},
+		{onLastNode(stats.Setting{Name: "maxmemory-clients", Value: "5"}), "healthy", ""},
 		{onLastNode(stats.Setting{Name: "maxclients", Value: "5"}), "healthy", ""},
 	} {
 		c := reporting(threeNodeStatus(2))

@@ -70,7 +70,7 @@ var troupeHelpLines = []string{
 	"STOP [YES]",
 	"    Stops all nodes without handoffs. YES is required if a node keeps its keys only in memory.",
 	"UNSET <setting> [<setting> ...]",
-	"    Undoes CONFIG SET, so that each node uses the value from its own flags or file again.",
+	"    Undoes CONFIG SET, so that the nodes' flags and files apply again.",
 	"<node> is a node's name, ID or host, a unique prefix of one of them, or host:port.",
 }
 

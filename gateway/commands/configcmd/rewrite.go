@@ -1,6 +1,7 @@
 package configcmd
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -34,9 +35,33 @@ func (h *handlers) configRewrite(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errNoConfigFile)
 	case r.Tx != nil:
 		respond(r, rewrite())
+		// The event loop must not wait for the catalog. After a failure, the status reports any disagreement.
+		go func() { _ = h.announceFile(s.Server) }()
 	default:
-		r.Async(s, func(done func(any)) { go func() { done(rewrite()) }() }, respond)
+		r.Async(s, func(done func(any)) {
+			go func() {
+				err := rewrite()
+				if err == nil {
+					err = h.announceFile(s.Server)
+				}
+				done(err)
+			}()
+		}, respond)
 	}
+}
+
+// announceFile tells the cluster which settings the rewritten file names, so that they outlast TROUPE UNSET.
+func (h *handlers) announceFile(srv *session.Server) error {
+	cluster := srv.Membership.Cluster()
+	if cluster == nil { // A node that is still joining announces the file at its next rewrite or start.
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), handler.CatalogTimeout)
+	defer cancel()
+	if err := cluster.Configure(ctx, h.settings.Named()); err != nil {
+		return fmt.Errorf("the file was written, but the cluster does not know its new values: %w", err)
+	}
+	return nil
 }
 
 func (h *handlers) rewriteFile(path string, changes []conf.Change) error {

@@ -21,7 +21,7 @@ var TroupeUnsetSpec = command.Spec{
 	Number:     734,
 	Group:      command.GroupServer,
 	Since:      version.First,
-	Summary:    "Undoes CONFIG SET, so that each node uses the value from its own flags or file again",
+	Summary:    "Undoes CONFIG SET, so that the nodes' flags and files apply again",
 	Complexity: "O(N), where N is the number of settings",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.NoMulti | command.Stale,
@@ -41,30 +41,20 @@ func (h *handlers) troupeUnset(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(invalid)
 		return
 	}
-	url := h.ownBackupURL()
-	if url == "" || !slices.Contains(names, config.BackupURL) {
+	url := h.settings.ValueAfterUnset(config.BackupURL)
+	if url == "" || url == h.settings.Value(config.BackupURL) || !slices.Contains(names, config.BackupURL) {
 		h.unset(s, r, names)
 		return
 	}
 	check := func(done func(any)) { go func() { done(h.backups.CheckURL(url)) }() }
 	r.Async(s, check, func(r *session.LocalCall, v any) {
 		if err, failed := v.(error); failed {
-			r.Out.Error(reply.Error("ERR backup-url cannot be unset, because this node's own value is unusable: " +
+			r.Out.Error(reply.Error("ERR backup-url cannot be unset, because the configured value is unusable: " +
 				handler.OneLine([]byte(url+": "+err.Error()))))
 			return
 		}
 		h.unset(s, r, names)
 	})
-}
-
-// ownBackupURL returns the backup-url from this node's flags or file, or "" if that value is already in force.
-func (h *handlers) ownBackupURL() string {
-	for _, o := range h.settings.Origins() {
-		if o.Name == config.BackupURL && o.Own != o.Value {
-			return o.Own
-		}
-	}
-	return ""
 }
 
 // unset removes overrides from the catalog, and replies once all nodes have applied the change.

@@ -199,6 +199,7 @@ func (rp *Reporter) settingOrigins() (settings []stats.Setting) {
 		}
 		settings = append(settings, stats.Setting{
 			Name: o.Name, Value: show(o.Value), Own: show(o.Own), Overridden: o.Overridden, Differs: o.Value != o.Own,
+			Unnamed: o.Unnamed,
 		})
 	}
 	return settings

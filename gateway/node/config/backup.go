@@ -60,7 +60,7 @@ func (s *Store) Archivable() map[string][]byte {
 		if !p.archivable() {
 			continue
 		}
-		if standard, _ := p.kind.parse(value{text: p.defaultValue}, p.defaultValue); s.values[p] != standard {
+		if s.values[p] != p.standard() {
 			settings[p.name] = []byte(s.values[p].text)
 		}
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -42,41 +43,55 @@ func All() (all []Description) {
 type fileState struct {
 	mu     sync.Mutex           // held while the file is being written
 	values map[*parameter]value // the values at startup or at the last rewrite; changing them needs Store.mu too
+	named  map[*parameter]bool  // whether the value was given, and is not merely the default; guarded by Store.mu
 }
 
-// Rewrite calls write with the result of Changes. Concurrent calls are serialized.
+// Rewrite calls write with the result of Changes, except for the values that come from other nodes' flags and files.
+// Concurrent calls are serialized.
 func (s *Store) Rewrite(write func(changes []conf.Change) error) error {
 	s.file.mu.Lock()
 	defer s.file.mu.Unlock()
-	changes, current := s.changesSince(s.file.values)
+	current := s.valuesToWrite()
+	changes := changesBetween(s.file.values, current)
 	if err := write(changes); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.file.values = current
+	for _, c := range changes {
+		s.file.named[s.params[c.Name]] = true
+	}
 	return nil
+}
+
+func (s *Store) valuesToWrite() map[*parameter]value {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	values := maps.Clone(s.values)
+	for p := range s.chosen {
+		if !s.overridden[p] {
+			values[p] = s.file.values[p]
+		}
+	}
+	return values
 }
 
 // Changes returns the settings that have changed since startup or since the last successful Rewrite.
 func (s *Store) Changes() []conf.Change {
-	s.file.mu.Lock()
-	defer s.file.mu.Unlock()
-	changes, _ := s.changesSince(s.file.values)
-	return changes
-}
-
-// changesSince returns the settings that differ from previous, along with all current values.
-func (s *Store) changesSince(previous map[*parameter]value) (changes []conf.Change, current map[*parameter]value) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return changesBetween(s.file.values, s.values)
+}
+
+func changesBetween(previous, current map[*parameter]value) (changes []conf.Change) {
 	for i := range parameters {
-		if p := &parameters[i]; !p.internal && s.values[p] != previous[p] {
+		if p := &parameters[i]; !p.internal && current[p] != previous[p] {
 			changes = append(changes,
-				conf.Change{Name: p.name, Alias: p.alias, Lines: directiveLines(p.kind, s.values[p].text)})
+				conf.Change{Name: p.name, Alias: p.alias, Lines: directiveLines(p.kind, current[p].text)})
 		}
 	}
-	return changes, s.values
+	return changes
 }
 
 // directiveLines splits a value into the arguments of one or more directives, in a form that Redis can also read.

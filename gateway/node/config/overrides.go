@@ -10,7 +10,8 @@ import (
 )
 
 // A node's own value of a setting comes from its flags, its environment, its file or the default. An override is a
-// value in the catalog, which CONFIG SET has put there and which takes precedence on all nodes.
+// value in the catalog, which CONFIG SET has put there and which takes precedence on all nodes. Without an override,
+// most settings have the value that the catalog has chosen from the own values of all nodes; see parameter.shared.
 
 // noOwnValueReason returns why the own values of p never apply again once it has a value in the catalog, or "" if they
 // can.
@@ -33,9 +34,16 @@ func (p *parameter) noOwnValueReason() string {
 func (s *Store) AdoptAll(pairs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.adoptAll(pairs)
+}
+
+func (s *Store) adoptAll(pairs []string) error {
 	values := maps.Clone(s.values)
 	for p := range s.overridden {
 		values[p] = s.file.values[p]
+	}
+	for p, c := range s.chosen {
+		values[p] = c.value
 	}
 	s.overridden = map[*parameter]bool{}
 	for pair := range slices.Chunk(pairs, 2) {
@@ -46,11 +54,14 @@ func (s *Store) AdoptAll(pairs []string) error {
 	return s.adopt(values, pairs)
 }
 
-// Overridden reports whether any of the named settings has an override.
+// Overridden reports whether any of the named settings has a value that TROUPE UNSET removes: an override, or a chosen
+// value that no node names.
 func (s *Store) Overridden(names ...string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(names, func(name string) bool { return s.overridden[s.params[name]] })
+	return slices.ContainsFunc(names, func(name string) bool {
+		return s.overridden[s.params[name]] || s.chosen[s.params[name]].unnamed
+	})
 }
 
 // Removable returns the canonical names of the given settings, or the error reply for the client if the override of one
@@ -77,9 +88,11 @@ func (s *Store) Removable(args [][]byte) (names []string, err reply.Error) {
 
 // Origin says where a node's value of a cluster-wide setting comes from.
 type Origin struct {
-	Name       string
-	Value, Own string // the value in force and the node's own value
+	Name string
+	// Value is in force. Own is the node's own value, or the chosen one if the node has never named the setting.
+	Value, Own string
 	Overridden bool
+	Unnamed    bool // all nodes that named the chosen value have left
 	// Secret is true if the values are free text, which can be a password or a URL that contains a token.
 	Secret bool
 }
@@ -95,10 +108,13 @@ func (s *Store) Origins() (origins []Origin) {
 			continue
 		}
 		current, own := s.values[p], s.file.values[p]
-		standard, _ := p.kind.parse(value{text: p.defaultValue}, p.defaultValue)
-		if current != standard || own != standard {
+		c, isShared := s.chosen[p]
+		if isShared && !s.file.named[p] && !c.dropped {
+			own = c.value
+		}
+		if standard := p.standard(); current != standard || own != standard {
 			_, secret := p.kind.(plainText)
-			origins = append(origins, Origin{p.name, current.text, own.text, s.overridden[p], secret})
+			origins = append(origins, Origin{p.name, current.text, own.text, s.overridden[p], c.unnamed, secret})
 		}
 	}
 	return origins

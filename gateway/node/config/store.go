@@ -24,7 +24,9 @@ type Store struct {
 	values map[*parameter]value
 	// overridden holds the parameters for which the cluster had a value at the last AdoptAll.
 	overridden map[*parameter]bool
-	names      []string // sorted names that wildcard patterns can match
+	// chosen has the cluster's choice for every shared parameter. It is nil until the node has joined.
+	chosen map[*parameter]choice
+	names  []string // sorted names that wildcard patterns can match
 	// clientCapacity returns how many of n requested client connections the machine can support.
 	clientCapacity func(n int64) int64
 	subscribers    []func(*Snapshot)
@@ -38,6 +40,7 @@ type Store struct {
 // *StartError if a value is invalid. clientCapacity returns how many of n client connections the machine can support.
 func New(initial map[string]string, clientCapacity func(n int64) int64) (*Store, error) {
 	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, clientCapacity: clientCapacity}
+	s.file.named = map[*parameter]bool{}
 	for i := range parameters {
 		p := &parameters[i]
 		s.params[p.name] = p
@@ -52,7 +55,7 @@ func New(initial map[string]string, clientCapacity func(n int64) int64) (*Store,
 		if reason != "" {
 			return nil, &StartError{p.name, text, reason}
 		}
-		s.values[p] = v
+		s.values[p], s.file.named[p] = v, ok
 	}
 	s.file.values = s.values
 	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool {

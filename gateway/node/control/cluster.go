@@ -46,6 +46,8 @@ type Cluster interface {
 	// UnsetSettings removes the cluster's values of the named settings. Each node applies that shortly afterwards
 	// through config.Store.AdoptAll.
 	UnsetSettings(ctx context.Context, names ...string) error
+	// Configure tells the catalog the new result of config.Store.Named, after this node has rewritten its file.
+	Configure(ctx context.Context, pairs []string) error
 	// SwapSettings takes two lists of name-value pairs. If the current settings match the first list, it applies the
 	// second.
 	SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error)

@@ -90,10 +90,11 @@ type Vitals struct {
 type Setting struct {
 	Name  string `json:"name"`
 	Value string `json:"value"` // the value in force
-	Own   string `json:"own"`   // the value from the node's flags or file, or the default
+	Own   string `json:"own"`   // see config.Origin
 	// Overridden is true if Value was set for the whole cluster with CONFIG SET. Differs is true if it is not Own.
 	Overridden bool `json:"overridden"`
 	Differs    bool `json:"differs"`
+	Unnamed    bool `json:"unnamed"` // the nodes whose flags or files had the value have all left
 }
 
 // HiddenValue stands for a value of a Setting that is not empty and must not be shown.

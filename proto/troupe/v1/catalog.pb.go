@@ -71,7 +71,7 @@ func (x CatalogUpstream_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CatalogUpstream_State.Descriptor instead.
 func (CatalogUpstream_State) EnumDescriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27, 0}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29, 0}
 }
 
 // CatalogEntry is one entry in the catalog's Raft log.
@@ -116,6 +116,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_PlacementMode
 	//	*CatalogEntry_Quarantine
 	//	*CatalogEntry_Upstream
+	//	*CatalogEntry_Configure
 	//	*CatalogEntry_DurableOffsets
 	//	*CatalogEntry_ForgetCopies
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
@@ -471,6 +472,15 @@ func (x *CatalogEntry) GetUpstream() *CatalogUpstream {
 	return nil
 }
 
+func (x *CatalogEntry) GetConfigure() *CatalogConfigure {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_Configure); ok {
+			return x.Configure
+		}
+	}
+	return nil
+}
+
 func (x *CatalogEntry) GetDurableOffsets() *CatalogDurableOffsets {
 	if x != nil {
 		if x, ok := x.Change.(*CatalogEntry_DurableOffsets); ok {
@@ -625,6 +635,10 @@ type CatalogEntry_Upstream struct {
 	Upstream *CatalogUpstream `protobuf:"bytes,30,opt,name=upstream,proto3,oneof"`
 }
 
+type CatalogEntry_Configure struct {
+	Configure *CatalogConfigure `protobuf:"bytes,62,opt,name=configure,proto3,oneof"`
+}
+
 type CatalogEntry_DurableOffsets struct {
 	DurableOffsets *CatalogDurableOffsets `protobuf:"bytes,42,opt,name=durable_offsets,json=durableOffsets,proto3,oneof"`
 }
@@ -698,6 +712,8 @@ func (*CatalogEntry_PlacementMode) isCatalogEntry_Change() {}
 func (*CatalogEntry_Quarantine) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Upstream) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_Configure) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_DurableOffsets) isCatalogEntry_Change() {}
 
@@ -848,7 +864,9 @@ type CatalogBootstrap struct {
 	// The initial cluster-wide settings.
 	Settings []*CatalogSetting `protobuf:"bytes,6,rep,name=settings,proto3" json:"settings,omitempty"`
 	// The initial key patterns, as encoded by topology.KeyPatterns.
-	KeyPatterns   []byte `protobuf:"bytes,7,opt,name=key_patterns,json=keyPatterns,proto3" json:"key_patterns,omitempty"`
+	KeyPatterns []byte `protobuf:"bytes,7,opt,name=key_patterns,json=keyPatterns,proto3" json:"key_patterns,omitempty"`
+	// As in CatalogJoin.
+	Configured    []*CatalogSetting `protobuf:"bytes,8,rep,name=configured,proto3" json:"configured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -928,6 +946,13 @@ func (x *CatalogBootstrap) GetSettings() []*CatalogSetting {
 func (x *CatalogBootstrap) GetKeyPatterns() []byte {
 	if x != nil {
 		return x.KeyPatterns
+	}
+	return nil
+}
+
+func (x *CatalogBootstrap) GetConfigured() []*CatalogSetting {
+	if x != nil {
+		return x.Configured
 	}
 	return nil
 }
@@ -1067,7 +1092,9 @@ type CatalogJoin struct {
 	// For each of replica_logs, the highest position that the member's disk shows to be committed.
 	ReplicaCommits []*CatalogPosition `protobuf:"bytes,55,rep,name=replica_commits,json=replicaCommits,proto3" json:"replica_commits,omitempty"`
 	// The highest position of the member's own log that another waiting node shows to be committed. The leader sets it.
-	Committed     uint64 `protobuf:"varint,56,opt,name=committed,proto3" json:"committed,omitempty"`
+	Committed uint64 `protobuf:"varint,56,opt,name=committed,proto3" json:"committed,omitempty"`
+	// The cluster-wide settings that the member's flags or file name.
+	Configured    []*CatalogSetting `protobuf:"bytes,57,rep,name=configured,proto3" json:"configured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1212,6 +1239,13 @@ func (x *CatalogJoin) GetCommitted() uint64 {
 		return x.Committed
 	}
 	return 0
+}
+
+func (x *CatalogJoin) GetConfigured() []*CatalogSetting {
+	if x != nil {
+		return x.Configured
+	}
+	return nil
 }
 
 // CatalogForgetCopies removes a member from the stale members of shards, because its copies have become unusable.
@@ -2274,6 +2308,137 @@ func (x *CatalogSettingsSwap) GetSettings() []*CatalogSetting {
 	return nil
 }
 
+// CatalogConfigure replaces the settings with which a member has joined, because it has rewritten its file.
+type CatalogConfigure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IncarnationId uint32                 `protobuf:"varint,1,opt,name=incarnation_id,json=incarnationId,proto3" json:"incarnation_id,omitempty"`
+	Configured    []*CatalogSetting      `protobuf:"bytes,2,rep,name=configured,proto3" json:"configured,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogConfigure) Reset() {
+	*x = CatalogConfigure{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogConfigure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogConfigure) ProtoMessage() {}
+
+func (x *CatalogConfigure) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogConfigure.ProtoReflect.Descriptor instead.
+func (*CatalogConfigure) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *CatalogConfigure) GetIncarnationId() uint32 {
+	if x != nil {
+		return x.IncarnationId
+	}
+	return 0
+}
+
+func (x *CatalogConfigure) GetConfigured() []*CatalogSetting {
+	if x != nil {
+		return x.Configured
+	}
+	return nil
+}
+
+// CatalogConfiguredValue is the encoding of a catalog.configuredValue.
+type CatalogConfiguredValue struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Setting *CatalogSetting        `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`
+	Chosen  bool                   `protobuf:"varint,2,opt,name=chosen,proto3" json:"chosen,omitempty"`
+	// These bitmaps are indexed by member number.
+	NamedBy       []byte `protobuf:"bytes,3,opt,name=named_by,json=namedBy,proto3" json:"named_by,omitempty"`
+	DroppedBy     []byte `protobuf:"bytes,4,opt,name=dropped_by,json=droppedBy,proto3" json:"dropped_by,omitempty"`
+	LastLeft      []byte `protobuf:"bytes,5,opt,name=last_left,json=lastLeft,proto3" json:"last_left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogConfiguredValue) Reset() {
+	*x = CatalogConfiguredValue{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogConfiguredValue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogConfiguredValue) ProtoMessage() {}
+
+func (x *CatalogConfiguredValue) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogConfiguredValue.ProtoReflect.Descriptor instead.
+func (*CatalogConfiguredValue) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *CatalogConfiguredValue) GetSetting() *CatalogSetting {
+	if x != nil {
+		return x.Setting
+	}
+	return nil
+}
+
+func (x *CatalogConfiguredValue) GetChosen() bool {
+	if x != nil {
+		return x.Chosen
+	}
+	return false
+}
+
+func (x *CatalogConfiguredValue) GetNamedBy() []byte {
+	if x != nil {
+		return x.NamedBy
+	}
+	return nil
+}
+
+func (x *CatalogConfiguredValue) GetDroppedBy() []byte {
+	if x != nil {
+		return x.DroppedBy
+	}
+	return nil
+}
+
+func (x *CatalogConfiguredValue) GetLastLeft() []byte {
+	if x != nil {
+		return x.LastLeft
+	}
+	return nil
+}
+
 type CatalogSetting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2284,7 +2449,7 @@ type CatalogSetting struct {
 
 func (x *CatalogSetting) Reset() {
 	*x = CatalogSetting{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2461,7 @@ func (x *CatalogSetting) String() string {
 func (*CatalogSetting) ProtoMessage() {}
 
 func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2474,7 @@ func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSetting.ProtoReflect.Descriptor instead.
 func (*CatalogSetting) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CatalogSetting) GetName() []byte {
@@ -2335,7 +2500,7 @@ type CatalogScriptLoad struct {
 
 func (x *CatalogScriptLoad) Reset() {
 	*x = CatalogScriptLoad{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2512,7 @@ func (x *CatalogScriptLoad) String() string {
 func (*CatalogScriptLoad) ProtoMessage() {}
 
 func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2525,7 @@ func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptLoad.ProtoReflect.Descriptor instead.
 func (*CatalogScriptLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CatalogScriptLoad) GetBody() []byte {
@@ -2378,7 +2543,7 @@ type CatalogScriptFlush struct {
 
 func (x *CatalogScriptFlush) Reset() {
 	*x = CatalogScriptFlush{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2555,7 @@ func (x *CatalogScriptFlush) String() string {
 func (*CatalogScriptFlush) ProtoMessage() {}
 
 func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2568,7 @@ func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptFlush.ProtoReflect.Descriptor instead.
 func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 // CatalogUpstream says where the cluster's keys come from, if not from its clients. As an entry, it replaces the
@@ -2439,7 +2604,7 @@ type CatalogUpstream struct {
 
 func (x *CatalogUpstream) Reset() {
 	*x = CatalogUpstream{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2451,7 +2616,7 @@ func (x *CatalogUpstream) String() string {
 func (*CatalogUpstream) ProtoMessage() {}
 
 func (x *CatalogUpstream) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2464,7 +2629,7 @@ func (x *CatalogUpstream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogUpstream.ProtoReflect.Descriptor instead.
 func (*CatalogUpstream) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogUpstream) GetVersion() uint64 {
@@ -2590,7 +2755,7 @@ type CatalogImport struct {
 
 func (x *CatalogImport) Reset() {
 	*x = CatalogImport{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +2767,7 @@ func (x *CatalogImport) String() string {
 func (*CatalogImport) ProtoMessage() {}
 
 func (x *CatalogImport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +2780,7 @@ func (x *CatalogImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogImport.ProtoReflect.Descriptor instead.
 func (*CatalogImport) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogImport) GetNode() uint32 {
@@ -2672,7 +2837,7 @@ type CatalogStandby struct {
 
 func (x *CatalogStandby) Reset() {
 	*x = CatalogStandby{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2849,7 @@ func (x *CatalogStandby) String() string {
 func (*CatalogStandby) ProtoMessage() {}
 
 func (x *CatalogStandby) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2862,7 @@ func (x *CatalogStandby) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStandby.ProtoReflect.Descriptor instead.
 func (*CatalogStandby) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogStandby) GetArchiveUrl() []byte {
@@ -2726,7 +2891,7 @@ type CatalogFunctionSwap struct {
 
 func (x *CatalogFunctionSwap) Reset() {
 	*x = CatalogFunctionSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2903,7 @@ func (x *CatalogFunctionSwap) String() string {
 func (*CatalogFunctionSwap) ProtoMessage() {}
 
 func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2916,7 @@ func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
 func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogFunctionSwap) GetVersion() uint64 {
@@ -2780,7 +2945,7 @@ type CatalogFunctions struct {
 
 func (x *CatalogFunctions) Reset() {
 	*x = CatalogFunctions{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2792,7 +2957,7 @@ func (x *CatalogFunctions) String() string {
 func (*CatalogFunctions) ProtoMessage() {}
 
 func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2805,7 +2970,7 @@ func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
 func (*CatalogFunctions) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogFunctions) GetVersion() uint64 {
@@ -2834,7 +2999,7 @@ type CatalogLibrary struct {
 
 func (x *CatalogLibrary) Reset() {
 	*x = CatalogLibrary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +3011,7 @@ func (x *CatalogLibrary) String() string {
 func (*CatalogLibrary) ProtoMessage() {}
 
 func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +3024,7 @@ func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
 func (*CatalogLibrary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogLibrary) GetName() []byte {
@@ -2895,7 +3060,7 @@ type CatalogFunction struct {
 
 func (x *CatalogFunction) Reset() {
 	*x = CatalogFunction{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2907,7 +3072,7 @@ func (x *CatalogFunction) String() string {
 func (*CatalogFunction) ProtoMessage() {}
 
 func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2920,7 +3085,7 @@ func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
 func (*CatalogFunction) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogFunction) GetName() []byte {
@@ -2961,7 +3126,7 @@ type CatalogPlacementMode struct {
 
 func (x *CatalogPlacementMode) Reset() {
 	*x = CatalogPlacementMode{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3138,7 @@ func (x *CatalogPlacementMode) String() string {
 func (*CatalogPlacementMode) ProtoMessage() {}
 
 func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3151,7 @@ func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacementMode.ProtoReflect.Descriptor instead.
 func (*CatalogPlacementMode) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogPlacementMode) GetMode() uint32 {
@@ -3013,7 +3178,7 @@ type CatalogQuarantine struct {
 
 func (x *CatalogQuarantine) Reset() {
 	*x = CatalogQuarantine{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3190,7 @@ func (x *CatalogQuarantine) String() string {
 func (*CatalogQuarantine) ProtoMessage() {}
 
 func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3203,7 @@ func (x *CatalogQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogQuarantine.ProtoReflect.Descriptor instead.
 func (*CatalogQuarantine) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogQuarantine) GetMember() uint32 {
@@ -3086,7 +3251,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3098,7 +3263,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3111,7 +3276,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -3132,7 +3297,7 @@ type CatalogIncarnation struct {
 
 func (x *CatalogIncarnation) Reset() {
 	*x = CatalogIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3144,7 +3309,7 @@ func (x *CatalogIncarnation) String() string {
 func (*CatalogIncarnation) ProtoMessage() {}
 
 func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3157,7 +3322,7 @@ func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogIncarnation) GetId() []byte {
@@ -3184,7 +3349,7 @@ type CatalogPlaceReplicas struct {
 
 func (x *CatalogPlaceReplicas) Reset() {
 	*x = CatalogPlaceReplicas{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3196,7 +3361,7 @@ func (x *CatalogPlaceReplicas) String() string {
 func (*CatalogPlaceReplicas) ProtoMessage() {}
 
 func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3209,7 +3374,7 @@ func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlaceReplicas.ProtoReflect.Descriptor instead.
 func (*CatalogPlaceReplicas) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogPlaceReplicas) GetPlacements() []*CatalogPlacement {
@@ -3232,7 +3397,7 @@ type CatalogPlacement struct {
 
 func (x *CatalogPlacement) Reset() {
 	*x = CatalogPlacement{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +3409,7 @@ func (x *CatalogPlacement) String() string {
 func (*CatalogPlacement) ProtoMessage() {}
 
 func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +3422,7 @@ func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacement.ProtoReflect.Descriptor instead.
 func (*CatalogPlacement) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogPlacement) GetShard() uint32 {
@@ -3297,7 +3462,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3474,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3487,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -3376,7 +3541,7 @@ type CatalogReplicaDrop struct {
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3388,7 +3553,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3401,7 +3566,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -3491,7 +3656,7 @@ type CatalogFailover struct {
 
 func (x *CatalogFailover) Reset() {
 	*x = CatalogFailover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3503,7 +3668,7 @@ func (x *CatalogFailover) String() string {
 func (*CatalogFailover) ProtoMessage() {}
 
 func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3516,7 +3681,7 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
 func (*CatalogFailover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
@@ -3622,7 +3787,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3634,7 +3799,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3647,7 +3812,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -3681,7 +3846,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3693,7 +3858,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3706,7 +3871,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -3750,7 +3915,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3762,7 +3927,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3775,7 +3940,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -3811,7 +3976,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3823,7 +3988,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3836,7 +4001,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -3892,7 +4057,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4069,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4082,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -3946,7 +4111,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3958,7 +4123,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3971,7 +4136,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -4053,7 +4218,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4065,7 +4230,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4078,7 +4243,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -4347,7 +4512,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4359,7 +4524,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4372,7 +4537,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -4421,7 +4586,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4433,7 +4598,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[51]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4446,7 +4611,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{51}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -4510,7 +4675,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4522,7 +4687,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[52]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4535,7 +4700,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{52}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -4760,16 +4925,17 @@ type CatalogSnapshot struct {
 	// The last epoch in which a replica was reported to have gained a shard or joined an in-sync set.
 	ReplicatedEpoch uint64 `protobuf:"varint,25,opt,name=replicated_epoch,json=replicatedEpoch,proto3" json:"replicated_epoch,omitempty"`
 	// A placement.Mode.
-	PlacementMode uint32             `protobuf:"varint,26,opt,name=placement_mode,json=placementMode,proto3" json:"placement_mode,omitempty"`
-	Quarantine    *CatalogQuarantine `protobuf:"bytes,27,opt,name=quarantine,proto3" json:"quarantine,omitempty"`
-	Upstream      *CatalogUpstream   `protobuf:"bytes,28,opt,name=upstream,proto3" json:"upstream,omitempty"`
+	PlacementMode uint32                    `protobuf:"varint,26,opt,name=placement_mode,json=placementMode,proto3" json:"placement_mode,omitempty"`
+	Quarantine    *CatalogQuarantine        `protobuf:"bytes,27,opt,name=quarantine,proto3" json:"quarantine,omitempty"`
+	Upstream      *CatalogUpstream          `protobuf:"bytes,28,opt,name=upstream,proto3" json:"upstream,omitempty"`
+	Configured    []*CatalogConfiguredValue `protobuf:"bytes,58,rep,name=configured,proto3" json:"configured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4781,7 +4947,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[53]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +4960,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{53}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -5028,6 +5194,13 @@ func (x *CatalogSnapshot) GetUpstream() *CatalogUpstream {
 	return nil
 }
 
+func (x *CatalogSnapshot) GetConfigured() []*CatalogConfiguredValue {
+	if x != nil {
+		return x.Configured
+	}
+	return nil
+}
+
 // CatalogLoss is the encoding of a topology.Loss.
 type CatalogLoss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5043,7 +5216,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5055,7 +5228,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[54]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5068,7 +5241,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{54}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -5123,7 +5296,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[55]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5135,7 +5308,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[55]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5148,7 +5321,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{55}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -5177,7 +5350,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[56]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5189,7 +5362,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[56]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5202,7 +5375,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{56}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -5276,7 +5449,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[57]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5288,7 +5461,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[57]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5301,7 +5474,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{57}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -5336,7 +5509,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xdf\x11\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\x9c\x12\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x126\n" +
 	"\bidentity\x18= \x01(\v2\x1a.troupe.v1.CatalogIdentityR\bidentity\x12;\n" +
@@ -5382,7 +5555,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
 	"quarantine\x18\x1d \x01(\v2\x1c.troupe.v1.CatalogQuarantineH\x00R\n" +
 	"quarantine\x128\n" +
-	"\bupstream\x18\x1e \x01(\v2\x1a.troupe.v1.CatalogUpstreamH\x00R\bupstream\x12K\n" +
+	"\bupstream\x18\x1e \x01(\v2\x1a.troupe.v1.CatalogUpstreamH\x00R\bupstream\x12;\n" +
+	"\tconfigure\x18> \x01(\v2\x1b.troupe.v1.CatalogConfigureH\x00R\tconfigure\x12K\n" +
 	"\x0fdurable_offsets\x18* \x01(\v2 .troupe.v1.CatalogDurableOffsetsH\x00R\x0edurableOffsets\x12E\n" +
 	"\rforget_copies\x18+ \x01(\v2\x1e.troupe.v1.CatalogForgetCopiesH\x00R\fforgetCopiesB\b\n" +
 	"\x06change\"S\n" +
@@ -5394,7 +5568,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\arefusal\x18\x03 \x01(\rR\arefusal\x12\x12\n" +
-	"\x04move\x18\x04 \x01(\x04R\x04move\"\x88\x02\n" +
+	"\x04move\x18\x04 \x01(\x04R\x04move\"\xc3\x02\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x18\n" +
@@ -5404,12 +5578,15 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06member\x18\x04 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x05 \x01(\x03R\x02at\x125\n" +
 	"\bsettings\x18\x06 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\x12!\n" +
-	"\fkey_patterns\x18\a \x01(\fR\vkeyPatterns\"O\n" +
+	"\fkey_patterns\x18\a \x01(\fR\vkeyPatterns\x129\n" +
+	"\n" +
+	"configured\x18\b \x03(\v2\x19.troupe.v1.CatalogSettingR\n" +
+	"configured\"O\n" +
 	"\x12CatalogKeyPatterns\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\fR\x04next\x12%\n" +
 	"\x0elayout_version\x18\x02 \x01(\x04R\rlayoutVersion\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xbe\x05\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xf9\x05\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
@@ -5426,7 +5603,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x10skipped_replicas\x185 \x03(\rR\x0fskippedReplicas\x12\x1a\n" +
 	"\bposition\x186 \x01(\x04R\bposition\x12C\n" +
 	"\x0freplica_commits\x187 \x03(\v2\x1a.troupe.v1.CatalogPositionR\x0ereplicaCommits\x12\x1c\n" +
-	"\tcommitted\x188 \x01(\x04R\tcommitted\"[\n" +
+	"\tcommitted\x188 \x01(\x04R\tcommitted\x129\n" +
+	"\n" +
+	"configured\x189 \x03(\v2\x19.troupe.v1.CatalogSettingR\n" +
+	"configured\"[\n" +
 	"\x13CatalogForgetCopies\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x16\n" +
 	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x14\n" +
@@ -5494,7 +5674,19 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\aremoved\x18\x02 \x03(\fR\aremoved\"\x7f\n" +
 	"\x13CatalogSettingsSwap\x121\n" +
 	"\x06claims\x18\x01 \x03(\v2\x19.troupe.v1.CatalogSettingR\x06claims\x125\n" +
-	"\bsettings\x18\x02 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\":\n" +
+	"\bsettings\x18\x02 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"t\n" +
+	"\x10CatalogConfigure\x12%\n" +
+	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x129\n" +
+	"\n" +
+	"configured\x18\x02 \x03(\v2\x19.troupe.v1.CatalogSettingR\n" +
+	"configured\"\xbc\x01\n" +
+	"\x16CatalogConfiguredValue\x123\n" +
+	"\asetting\x18\x01 \x01(\v2\x19.troupe.v1.CatalogSettingR\asetting\x12\x16\n" +
+	"\x06chosen\x18\x02 \x01(\bR\x06chosen\x12\x19\n" +
+	"\bnamed_by\x18\x03 \x01(\fR\anamedBy\x12\x1d\n" +
+	"\n" +
+	"dropped_by\x18\x04 \x01(\fR\tdroppedBy\x12\x1b\n" +
+	"\tlast_left\x18\x05 \x01(\fR\blastLeft\":\n" +
 	"\x0eCatalogSetting\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"'\n" +
@@ -5716,7 +5908,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\bunlinked\x18\x19 \x03(\rR\bunlinked\x12\x16\n" +
 	"\x06wanted\x18\x1a \x03(\rR\x06wanted\x12#\n" +
 	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\x12%\n" +
-	"\x0estale_versions\x18\x1c \x03(\x04R\rstaleVersions\"\xac\v\n" +
+	"\x0estale_versions\x18\x1c \x03(\x04R\rstaleVersions\"\xef\v\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5758,7 +5950,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
 	"quarantine\x18\x1b \x01(\v2\x1c.troupe.v1.CatalogQuarantineR\n" +
 	"quarantine\x126\n" +
-	"\bupstream\x18\x1c \x01(\v2\x1a.troupe.v1.CatalogUpstreamR\bupstream\"\x81\x01\n" +
+	"\bupstream\x18\x1c \x01(\v2\x1a.troupe.v1.CatalogUpstreamR\bupstream\x12A\n" +
+	"\n" +
+	"configured\x18: \x03(\v2!.troupe.v1.CatalogConfiguredValueR\n" +
+	"configured\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
@@ -5798,7 +5993,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 }
 
 var file_troupe_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(CatalogUpstream_State)(0),         // 0: troupe.v1.CatalogUpstream.State
 	(*CatalogEntry)(nil),               // 1: troupe.v1.CatalogEntry
@@ -5825,40 +6020,42 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogMoveAbort)(nil),           // 22: troupe.v1.CatalogMoveAbort
 	(*CatalogSettings)(nil),            // 23: troupe.v1.CatalogSettings
 	(*CatalogSettingsSwap)(nil),        // 24: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),             // 25: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),          // 26: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),         // 27: troupe.v1.CatalogScriptFlush
-	(*CatalogUpstream)(nil),            // 28: troupe.v1.CatalogUpstream
-	(*CatalogImport)(nil),              // 29: troupe.v1.CatalogImport
-	(*CatalogStandby)(nil),             // 30: troupe.v1.CatalogStandby
-	(*CatalogFunctionSwap)(nil),        // 31: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),           // 32: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),             // 33: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),            // 34: troupe.v1.CatalogFunction
-	(*CatalogPlacementMode)(nil),       // 35: troupe.v1.CatalogPlacementMode
-	(*CatalogQuarantine)(nil),          // 36: troupe.v1.CatalogQuarantine
-	(*CatalogBalance)(nil),             // 37: troupe.v1.CatalogBalance
-	(*CatalogIncarnation)(nil),         // 38: troupe.v1.CatalogIncarnation
-	(*CatalogPlaceReplicas)(nil),       // 39: troupe.v1.CatalogPlaceReplicas
-	(*CatalogPlacement)(nil),           // 40: troupe.v1.CatalogPlacement
-	(*CatalogReplicaAdd)(nil),          // 41: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 42: troupe.v1.CatalogReplicaDrop
-	(*CatalogFailover)(nil),            // 43: troupe.v1.CatalogFailover
-	(*CatalogRaiseVersion)(nil),        // 44: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 45: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 46: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 47: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 48: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 49: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 50: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 51: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 52: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 53: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 54: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 55: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 56: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 57: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 58: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogConfigure)(nil),           // 25: troupe.v1.CatalogConfigure
+	(*CatalogConfiguredValue)(nil),     // 26: troupe.v1.CatalogConfiguredValue
+	(*CatalogSetting)(nil),             // 27: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),          // 28: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),         // 29: troupe.v1.CatalogScriptFlush
+	(*CatalogUpstream)(nil),            // 30: troupe.v1.CatalogUpstream
+	(*CatalogImport)(nil),              // 31: troupe.v1.CatalogImport
+	(*CatalogStandby)(nil),             // 32: troupe.v1.CatalogStandby
+	(*CatalogFunctionSwap)(nil),        // 33: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),           // 34: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),             // 35: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),            // 36: troupe.v1.CatalogFunction
+	(*CatalogPlacementMode)(nil),       // 37: troupe.v1.CatalogPlacementMode
+	(*CatalogQuarantine)(nil),          // 38: troupe.v1.CatalogQuarantine
+	(*CatalogBalance)(nil),             // 39: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 40: troupe.v1.CatalogIncarnation
+	(*CatalogPlaceReplicas)(nil),       // 41: troupe.v1.CatalogPlaceReplicas
+	(*CatalogPlacement)(nil),           // 42: troupe.v1.CatalogPlacement
+	(*CatalogReplicaAdd)(nil),          // 43: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 44: troupe.v1.CatalogReplicaDrop
+	(*CatalogFailover)(nil),            // 45: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 46: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 47: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 48: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 49: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 50: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 51: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 52: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 53: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 54: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 55: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 56: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 57: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 58: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 59: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 60: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	2,  // 0: troupe.v1.CatalogEntry.identity:type_name -> troupe.v1.CatalogIdentity
@@ -5875,85 +6072,91 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	21, // 11: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
 	22, // 12: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
 	23, // 13: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
-	26, // 14: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
-	27, // 15: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	31, // 16: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	37, // 17: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	41, // 18: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	42, // 19: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	39, // 20: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
-	43, // 21: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
-	44, // 22: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	45, // 23: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	47, // 24: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	28, // 14: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
+	29, // 15: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
+	33, // 16: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	39, // 17: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	43, // 18: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	44, // 19: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	41, // 20: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
+	45, // 21: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	46, // 22: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	47, // 23: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	49, // 24: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
 	9,  // 25: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
 	12, // 26: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
 	24, // 27: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	56, // 28: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	58, // 28: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
 	5,  // 29: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	46, // 30: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
-	35, // 31: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
-	36, // 32: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
-	28, // 33: troupe.v1.CatalogEntry.upstream:type_name -> troupe.v1.CatalogUpstream
-	11, // 34: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
-	8,  // 35: troupe.v1.CatalogEntry.forget_copies:type_name -> troupe.v1.CatalogForgetCopies
-	50, // 36: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	25, // 37: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	50, // 38: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	48, // 39: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	13, // 40: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	10, // 41: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	13, // 42: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	10, // 43: troupe.v1.CatalogJoin.replica_commits:type_name -> troupe.v1.CatalogPosition
-	10, // 44: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	10, // 45: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
-	48, // 46: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	48, // 47: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	49, // 48: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	25, // 49: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 50: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	25, // 51: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	29, // 52: troupe.v1.CatalogUpstream.import:type_name -> troupe.v1.CatalogImport
-	30, // 53: troupe.v1.CatalogUpstream.standby:type_name -> troupe.v1.CatalogStandby
-	0,  // 54: troupe.v1.CatalogUpstream.state:type_name -> troupe.v1.CatalogUpstream.State
-	33, // 55: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	33, // 56: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	34, // 57: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	40, // 58: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
-	38, // 59: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	38, // 60: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	13, // 61: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	38, // 62: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	38, // 63: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	38, // 64: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
-	38, // 65: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
-	48, // 66: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	38, // 67: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	38, // 68: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	38, // 69: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	38, // 70: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	38, // 71: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	13, // 72: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	51, // 73: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	52, // 74: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	10, // 75: troupe.v1.CatalogMember.resumed_from:type_name -> troupe.v1.CatalogPosition
-	50, // 76: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	53, // 77: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	25, // 78: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	32, // 79: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	3,  // 80: troupe.v1.CatalogSnapshot.outcomes:type_name -> troupe.v1.CatalogOutcome
-	58, // 81: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	57, // 82: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	9,  // 83: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	53, // 84: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	55, // 85: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	36, // 86: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
-	28, // 87: troupe.v1.CatalogSnapshot.upstream:type_name -> troupe.v1.CatalogUpstream
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	48, // 30: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	37, // 31: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
+	38, // 32: troupe.v1.CatalogEntry.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	30, // 33: troupe.v1.CatalogEntry.upstream:type_name -> troupe.v1.CatalogUpstream
+	25, // 34: troupe.v1.CatalogEntry.configure:type_name -> troupe.v1.CatalogConfigure
+	11, // 35: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	8,  // 36: troupe.v1.CatalogEntry.forget_copies:type_name -> troupe.v1.CatalogForgetCopies
+	52, // 37: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	27, // 38: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	27, // 39: troupe.v1.CatalogBootstrap.configured:type_name -> troupe.v1.CatalogSetting
+	52, // 40: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	50, // 41: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	13, // 42: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	10, // 43: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	13, // 44: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	10, // 45: troupe.v1.CatalogJoin.replica_commits:type_name -> troupe.v1.CatalogPosition
+	27, // 46: troupe.v1.CatalogJoin.configured:type_name -> troupe.v1.CatalogSetting
+	10, // 47: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	10, // 48: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	50, // 49: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	50, // 50: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	51, // 51: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	27, // 52: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	27, // 53: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	27, // 54: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	27, // 55: troupe.v1.CatalogConfigure.configured:type_name -> troupe.v1.CatalogSetting
+	27, // 56: troupe.v1.CatalogConfiguredValue.setting:type_name -> troupe.v1.CatalogSetting
+	31, // 57: troupe.v1.CatalogUpstream.import:type_name -> troupe.v1.CatalogImport
+	32, // 58: troupe.v1.CatalogUpstream.standby:type_name -> troupe.v1.CatalogStandby
+	0,  // 59: troupe.v1.CatalogUpstream.state:type_name -> troupe.v1.CatalogUpstream.State
+	35, // 60: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	35, // 61: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	36, // 62: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	42, // 63: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
+	40, // 64: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	40, // 65: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	13, // 66: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	40, // 67: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	40, // 68: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	40, // 69: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
+	40, // 70: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
+	50, // 71: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	40, // 72: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	40, // 73: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	40, // 74: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	40, // 75: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	40, // 76: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	13, // 77: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	53, // 78: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	54, // 79: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	10, // 80: troupe.v1.CatalogMember.resumed_from:type_name -> troupe.v1.CatalogPosition
+	52, // 81: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	55, // 82: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	27, // 83: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	34, // 84: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	3,  // 85: troupe.v1.CatalogSnapshot.outcomes:type_name -> troupe.v1.CatalogOutcome
+	60, // 86: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	59, // 87: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	9,  // 88: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	55, // 89: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	57, // 90: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	38, // 91: troupe.v1.CatalogSnapshot.quarantine:type_name -> troupe.v1.CatalogQuarantine
+	30, // 92: troupe.v1.CatalogSnapshot.upstream:type_name -> troupe.v1.CatalogUpstream
+	26, // 93: troupe.v1.CatalogSnapshot.configured:type_name -> troupe.v1.CatalogConfiguredValue
+	94, // [94:94] is the sub-list for method output_type
+	94, // [94:94] is the sub-list for method input_type
+	94, // [94:94] is the sub-list for extension type_name
+	94, // [94:94] is the sub-list for extension extendee
+	0,  // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -5995,10 +6198,11 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_PlacementMode)(nil),
 		(*CatalogEntry_Quarantine)(nil),
 		(*CatalogEntry_Upstream)(nil),
+		(*CatalogEntry_Configure)(nil),
 		(*CatalogEntry_DurableOffsets)(nil),
 		(*CatalogEntry_ForgetCopies)(nil),
 	}
-	file_troupe_v1_catalog_proto_msgTypes[27].OneofWrappers = []any{
+	file_troupe_v1_catalog_proto_msgTypes[29].OneofWrappers = []any{
 		(*CatalogUpstream_Import)(nil),
 		(*CatalogUpstream_Standby)(nil),
 	}
@@ -6008,7 +6212,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   58,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

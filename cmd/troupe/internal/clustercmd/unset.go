@@ -19,15 +19,15 @@ func unsetCommand(node *cli.NodeClient) *cobra.Command {
 		Use:   "unset SETTING...",
 		Short: "Return settings to the values in the nodes' flags or files",
 		Long: "A value from CONFIG SET overrides the flags and files of all nodes, even after a restart. This " +
-			"command removes such overrides. Each node then uses, at once, the value that it was started with or " +
-			"that CONFIG REWRITE last wrote to its file. `status` lists the overrides that make a difference.",
+			"command removes such overrides. The values that the nodes were started with, or that CONFIG REWRITE " +
+			"last wrote to their files, then apply at once. `status` lists the overrides that make a difference.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.Close()
 			if _, err := node.Call(append([]string{"TROUPE", "UNSET"}, args...)...); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Each node now uses its own value of %s.\n", strings.Join(args, ", "))
+			fmt.Fprintf(c.OutOrStdout(), "The nodes' flags and files now decide %s.\n", strings.Join(args, ", "))
 			return nil
 		},
 	}

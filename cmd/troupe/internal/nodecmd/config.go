@@ -185,11 +185,8 @@ func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string
 	for _, c := range node.Settings.Changes() {
 		// The node reports a replication factor mismatch itself, and requirepass may be any current password.
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" && c.Name != "requirepass" {
-			advice := "use CONFIG SET to change it"
-			if _, err := node.Settings.Removable([][]byte{[]byte(c.Name)}); err == "" {
-				advice = node.Target().Complete(fmt.Sprintf("remove it with `troupe cluster unset %s`", c.Name))
-			}
-			notes = append(notes, flagOrigin(f)+" has no effect: the cluster already has a different value; "+advice)
+			notes = append(notes, flagOrigin(f)+" has no effect: the cluster already has a different value; "+
+				adviceToChange(node, c.Name))
 		}
 	}
 	// A smaller number is not reported, because the cluster may have started with it and split since.
@@ -203,4 +200,16 @@ func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string
 		notes = append(notes, flagOrigin(f)+" has no effect: the cluster already exists; use TROUPE KEY-PATTERN ADD")
 	}
 	return notes
+}
+
+// adviceToChange says how to put the node's own value of a setting in force.
+func adviceToChange(node *server.Node, name string) string {
+	fromFlags := func(o config.Origin) bool { return o.Name == name && !o.Overridden }
+	if slices.ContainsFunc(node.Settings.Origins(), fromFlags) {
+		return "that changes once most data nodes have been started with the new one"
+	}
+	if _, err := node.Settings.Removable([][]byte{[]byte(name)}); err != "" {
+		return "use CONFIG SET to change it"
+	}
+	return node.Target().Complete(fmt.Sprintf("remove it with `troupe cluster unset %s`", name))
 }

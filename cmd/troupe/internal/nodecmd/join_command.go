@@ -7,12 +7,14 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
-// inheritedFlags lists the flags that a new node should have with the same values as this node, if they are set.
-var inheritedFlags = []string{"appendfsync", "save", "maxmemory", "maxmemory-policy", "cluster-enabled",
-	"tls-auth-clients"}
+// inheritedFlags lists the flags that a new node should have with the same values as this node, if they are set. A new
+// node adopts the other cluster-wide settings. It needs --save because that also decides which files it uses.
+var inheritedFlags = slices.Concat([]string{"save", "cluster-enabled", "tls-auth-clients"}, config.MachineLimits,
+	config.Safeguards)
 
 // joinTemplate holds the configuration of this node from which the flags of a new node are derived. It is immutable.
 type joinTemplate struct {
@@ -48,6 +50,10 @@ func (t *joinTemplate) options(members suggest.Members) []string {
 	}
 	if members.Zoned {
 		options = append(options, "--zone", "ZONE")
+	}
+	// A cluster without disks forgets its settings when it stops, and the new node might bootstrap the next one.
+	if policy, ok := t.given["maxmemory-policy"]; ok && !members.Persistent {
+		options = append(options, "--maxmemory-policy", policy)
 	}
 	for _, name := range inheritedFlags {
 		if value, ok := t.given[name]; ok {

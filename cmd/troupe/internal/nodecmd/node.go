@@ -327,7 +327,7 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 			fmt.Fprintf(w, "  %s\n", cli.WrapForTerminal(warning, w))
 		}
 	}
-	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg))
+	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg, node.Settings.Value("save")))
 	if warning := node.PersistenceWarning(); warning != "" {
 		fmt.Fprintf(w, "  %s\n", cli.WrapForTerminal(warning, w))
 	}

@@ -45,8 +45,9 @@ func configureSnapshots(cfg *server.Config, save string, wanted bool) error {
 	return nil
 }
 
-// describePersistence returns the banner text that says what happens to the data when the node stops.
-func describePersistence(cfg *server.Config) string {
+// describePersistence returns the banner text that says what happens to the data when the node stops. save holds the
+// save points that are in force.
+func describePersistence(cfg *server.Config, save string) string {
 	switch {
 	case cfg.Cluster.Witness:
 		return "none; a witness only votes, and forwards client commands to the data nodes"
@@ -54,7 +55,7 @@ func describePersistence(cfg *server.Config) string {
 		return "persisted in " + cfg.Cluster.Dir + ", with a log of every change"
 	case cfg.Dump.NoLog:
 		return "in memory only, lost when the last node stops; use --appendonly yes to persist it"
-	case cfg.Dump.Save == "":
+	case save == "":
 		return "in memory only, lost when the last node stops; use --dir to persist it"
 	}
 	return "in memory, saved to " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) +

@@ -123,6 +123,11 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 		return err
 	}
 	err := configureSnapshots(cfg, n.save, flags.Changed("save") || !bool(n.appendOnly))
+	for name, value := range map[string]string{"save": cfg.Dump.Save, "maxmemory-policy": cfg.MaxMemoryPolicy} {
+		if flags.Changed(name) { // A flag counts in the cluster's choice even if it names the default.
+			cfg.Settings[name] = value
+		}
+	}
 	// Redis loads its snapshot even without save points.
 	cfg.Dump.Load = cfg.Dump.Load || setInConfigFile(flags.Lookup("save"))
 	return err
