@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/backup/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/node/version"
 	"github.com/troupedb/troupe/shard"
@@ -18,6 +19,8 @@ type Options struct {
 	TempDir string
 	// MemoryLimit is that of archive.DownloadOptions. One range is in memory at a time.
 	MemoryLimit int64
+	// Selection limits what is written. Slots are those that the keys had at the point.
+	Selection Selection
 	// Progress, if not nil, is called by one goroutine at a time. step is a phrase such as "Reading manifests".
 	Progress func(step string, done, total int64)
 }
@@ -38,6 +41,8 @@ var downloadSteps = map[archive.Stage]string{
 type Contents struct {
 	Keys  int64 // includes the keys that have expired since
 	State *archive.State
+	// KeyPatterns determined the slots of the keys.
+	KeyPatterns *topology.KeyPatterns
 }
 
 // File is an empty file. WriteAt lets an RDB file have the oldest version that can hold its values.
@@ -46,8 +51,8 @@ type File interface {
 	io.WriterAt
 }
 
-// WriteRDB writes the keys and the function libraries of a point as an RDB file. Damage is reported as a *DamageError.
-// After any error, the file is incomplete.
+// WriteRDB writes the selected keys and function libraries of a point as an RDB file. Damage is reported as a
+// *DamageError. After any error, the file is incomplete.
 func (h *History) WriteRDB(ctx context.Context, m *archive.Manifest, out File, opts Options) (Contents, error) {
 	contents, err := h.writeRDB(ctx, m, out, opts)
 	if damage, damaged := errors.AsType[*archive.ObjectError](err); damaged {
@@ -74,18 +79,26 @@ func (h *History) writeRDB(ctx context.Context, m *archive.Manifest, out File, o
 	for _, code := range point.State.Functions {
 		libraries = append(libraries, string(code))
 	}
-	w.WriteLibraries(libraries)
+	contents, selection := Contents{State: point.State}, &opts.Selection
+	w.Include = func(db int, key []byte) bool { return selection.HasKey(db, key, contents.KeyPatterns) }
+	w.WriteSlots(selection.Slots)
+	w.WriteLibraries(selection.SelectLibraries(libraries))
 	for i := range m.Ranges {
+		if selection.slotsOf(&m.Ranges[i]).Len() == 0 {
+			continue
+		}
 		opts.progress("Rebuilding keys", int64(i), int64(len(m.Ranges)))
 		ks, err := point.Rebuild(ctx, i, shard.Makers())
 		if err != nil {
 			return Contents{}, err
 		}
+		contents.KeyPatterns = ks.KeyPatterns()
 		err = w.Add(ctx, ks)
 		ks.Close()
 		if err != nil {
 			return Contents{}, err
 		}
 	}
-	return Contents{int64(w.Keys()), point.State}, w.Close()
+	contents.Keys = int64(w.Keys())
+	return contents, w.Close()
 }

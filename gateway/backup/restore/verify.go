@@ -74,12 +74,15 @@ func (h *History) rebuildNewest(ctx context.Context, opts Options) (keys int64, 
 	if err != nil {
 		return 0, err
 	}
-	contents, err := h.writeRDB(ctx, m, discard{}, opts)
+	contents, err := h.writeRDB(ctx, m, Discard{}, opts)
 	return contents.Keys, err
 }
 
-// discard is a File that keeps nothing.
-type discard struct{}
+// Discard is a File that keeps nothing.
+type Discard struct{}
 
-func (discard) Write(b []byte) (int, error)            { return len(b), nil }
-func (discard) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }
+// Write implements File.
+func (Discard) Write(b []byte) (int, error) { return len(b), nil }
+
+// WriteAt implements File.
+func (Discard) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }

@@ -28,12 +28,11 @@ const (
 // restoreRun holds the state of `troupe restore`.
 type restoreRun struct {
 	*importRun
+	restoreMode
 	at          time.Time // zero selects the newest point
 	to          string
-	replace     bool
 	users       bool
 	settings    bool
-	merge       mergeFlags
 	memoryLimit memoryLimit
 	confirm     func(warning string) error
 }
@@ -50,8 +49,11 @@ func RestoreCommand() *cobra.Command {
 			"The cluster must be empty, unless you pass --merge or --replace. With --merge, the missing keys are " +
 			"added while clients keep reading and writing, and existing keys keep their values. With --replace, the " +
 			"whole cluster returns to the point, and clients cannot write in the meantime.\n\n" +
+			"--db, --match, --slots and --functions limit a restore to a selection, and imply --merge unless you " +
+			"choose another mode. Nothing else is changed then, and clients can write even with --replace.\n\n" +
 			archiveURLHelp + " It also needs space in TMPDIR for twice the size of the data.",
 		Example: "  troupe restore /mnt/backups\n  troupe restore /mnt/backups --at 15m --merge\n" +
+			"  troupe restore /mnt/backups --at 15m --db 1 --dry-run\n" +
 			"  troupe restore /mnt/backups --at 2026-12-29T14:02:10Z\n" +
 			"  troupe restore /mnt/backups --at 15m --to before.rdb\n  troupe restore dump.rdb",
 		Args: cobra.ExactArgs(1),
@@ -59,7 +61,11 @@ func RestoreCommand() *cobra.Command {
 			defer node.Close()
 			r.importRun = newImportRun(c, node)
 			r.confirm = func(warning string) error { return confirmer.Confirm(c, warning) }
-			return r.run(args[0])
+			err := r.run(args[0])
+			if err == nil && r.dryRun {
+				r.printf("This was a dry run, so nothing was changed.")
+			}
+			return err
 		},
 	}
 	f := cmd.Flags()
@@ -69,11 +75,10 @@ func RestoreCommand() *cobra.Command {
 		return err
 	})
 	f.StringVar(&r.to, "to", "", "write the point to this RDB `file` instead of a cluster")
-	f.BoolVar(&r.replace, "replace", false, "delete the cluster's keys and functions first")
 	f.BoolVar(&r.users, "users", false, "also restore the point's users and their passwords; other users are kept")
 	f.BoolVar(&r.settings, "settings", false, "also restore the point's settings, except backup-*, passwords, and "+
 		"those that depend on the cluster's size or network")
-	r.merge.add(cmd)
+	r.addFlags(f)
 	r.memoryLimit.addFlag(cmd)
 	confirmer.AddFlag(cmd)
 	node.AddFlags(f)
@@ -82,11 +87,11 @@ func RestoreCommand() *cobra.Command {
 
 func (r *restoreRun) run(source string) error {
 	switch {
-	case r.replace && r.merge.given():
-		return errors.New("--replace cannot be combined with --merge, --overwrite or --slots")
-	case r.to != "" && (r.replace || r.merge.given() || r.users || r.settings):
+	case r.replace && (r.merge || r.overwrite):
+		return errors.New("--replace cannot be combined with --merge or --overwrite")
+	case r.to != "" && (r.merge || r.overwrites() || r.users || r.settings):
 		return errors.New("--to changes no cluster, so it cannot be combined with --replace, --merge, --overwrite, " +
-			"--slots, --users or --settings")
+			"--users or --settings")
 	case isArchiveURL(source) || cli.RequireLocalPath(source) != nil:
 		return r.fromArchive(source)
 	}
@@ -105,7 +110,7 @@ func (r *restoreRun) run(source string) error {
 	if err := r.checkCluster(); err != nil {
 		return err
 	}
-	return r.load(source)
+	return r.load(source, nil)
 }
 
 func (r *restoreRun) fromArchive(url string) error {
@@ -128,24 +133,31 @@ func (r *restoreRun) fromArchive(url string) error {
 	if err := errors.Join(err, file.Close()); err != nil {
 		return fmt.Errorf("%w\nThe cluster's data is unchanged", printable(err))
 	}
-	r.printf("The point has %s, and is intact.", cli.FormatKeys(contents.Keys))
-	return printable(r.apply(contents.State, file.Name())) // The node's errors can quote keys and functions.
+	subject := "point"
+	if !r.selection.IsAll() {
+		subject = "selection"
+	}
+	r.printf("The %s has %s, and is intact.", subject, cli.FormatKeys(contents.Keys))
+	return printable(r.apply(&contents, file.Name())) // The node's errors can quote keys and functions.
 }
 
 // apply changes the cluster to a verified point, whose keys and functions are in the RDB file at path.
-func (r *restoreRun) apply(state *archive.State, path string) error {
+func (r *restoreRun) apply(contents *restore.Contents, path string) error {
+	state := contents.State
 	if r.settings {
 		if err := r.restoreSettings(state.Settings); err != nil {
 			return err
 		}
 	}
-	if !r.merge.given() {
+	if !r.keyByKey() {
 		r.addKeyPatterns(state)
 	}
-	if err := r.load(path); err != nil {
+	if err := r.load(path, contents); err != nil {
 		return err
 	}
-	r.suggestTakeover() // The operator's user may lose the permission for this afterwards.
+	if !r.dryRun {
+		r.suggestTakeover() // The operator's user may lose the permission for this afterwards.
+	}
 	if !r.users {
 		return nil
 	}
@@ -197,24 +209,32 @@ func (r *restoreRun) describeChoice(h *restore.History, m *archive.Manifest) str
 	return fmt.Sprintf("which is %s before the requested time, %s", distance, restore.FormatTime(r.at))
 }
 
-var errNewestPointEmpty = errors.New("the newest point has no keys; choose an earlier point with --at, or pass " +
-	"--at 0s to restore it anyway")
+var errNewestPointEmpty = errors.New("the newest point has no keys to restore; choose an earlier point with " +
+	"--at, or pass --at 0s to restore it anyway")
 
 // writePoint writes a point as an RDB file.
 func (r *restoreRun) writePoint(
-	h *restore.History, m *archive.Manifest, file *os.File, tempDir string,
+	h *restore.History, m *archive.Manifest, file restore.File, tempDir string,
 ) (contents restore.Contents, _ error) {
 	err := r.rebuild(r.memoryLimit, tempDir, func(opts restore.Options) (err error) {
+		opts.Selection = r.selection
 		contents, err = h.WriteRDB(r.ctx, m, file, opts)
 		return err
 	})
-	if err == nil && contents.Keys == 0 && r.at.IsZero() { // The user most likely means to undo a FLUSHALL.
+	if err == nil && contents.Keys == 0 && r.at.IsZero() && r.selection.HasKeys() { // A flush is the likely cause.
 		err = errNewestPointEmpty
 	}
 	return contents, err
 }
 
 func (r *restoreRun) toFile(h *restore.History, m *archive.Manifest) error {
+	if r.dryRun {
+		contents, err := r.writePoint(h, m, restore.Discard{}, "")
+		if err == nil {
+			r.printf("Would save %s to %s.", cli.FormatKeys(contents.Keys), r.to)
+		}
+		return err
+	}
 	var contents restore.Contents
 	err := cli.ReplaceFile(r.to, func(file *os.File) (err error) {
 		contents, err = r.writePoint(h, m, file, filepath.Dir(r.to))
@@ -234,18 +254,24 @@ var errNotEmpty = errors.New("nothing was restored, because the cluster is not e
 // runs before the long work, so that nobody has to wait for a refusal or a question.
 func (r *restoreRun) checkCluster() error {
 	// A user who may not see the status gets the node's refusal later.
-	if st, err := r.call("STATUS"); err == nil && st.Phase == phases.Failed && !r.replace {
+	if st, err := r.call("STATUS"); err == nil && st.Phase == phases.Failed && (!r.replace || r.keyByKey()) {
 		return errors.New(describeImport(&st))
 	}
-	if r.merge.given() {
-		if err := (&mergeRun{importRun: r.importRun}).readSettings(); err != nil || !r.merge.overwrite {
+	if r.keyByKey() {
+		if err := (&mergeRun{importRun: r.importRun}).readSettings(); err != nil || !r.overwrites() || r.dryRun {
 			return err
 		}
-		return r.confirm("Keys that are both in the cluster and in the backup will lose their current values." +
-			r.undoWarning())
+		warning := "Keys that are both in the cluster and in the backup will lose their current values."
+		if r.replace {
+			warning += " Those that the backup lacks will be deleted."
+		}
+		if !r.selection.IsAll() {
+			warning += " This applies only to the selection" + r.selectionFlags + "."
+		}
+		return r.confirm(warning + r.undoWarning())
 	}
 	if r.replace {
-		if _, err := hasKeys(r.node); err != nil {
+		if _, err := hasKeys(r.node); err != nil || r.dryRun {
 			return err
 		}
 		return r.confirm("All keys and functions of the cluster will be replaced, which discards every write since " +
@@ -282,7 +308,9 @@ func (r *restoreRun) addKeyPatterns(state *archive.State) {
 	defer func() { r.node.ExtraReplyTime = 0 }()
 	for _, pattern := range patterns.Active() {
 		name := restore.Printable(suggest.Quote(pattern.String()))
-		if _, err := r.node.Call("TROUPE", "KEY-PATTERN", "ADD", pattern.String()); err != nil {
+		if r.dryRun {
+			r.printf("Would activate key pattern %s.", name)
+		} else if _, err := r.node.Call("TROUPE", "KEY-PATTERN", "ADD", pattern.String()); err != nil {
 			r.printf("WARNING: key pattern %s was not restored: %s.", name, printable(err))
 		} else {
 			r.printf("Key pattern %s is active.", name)
@@ -290,16 +318,35 @@ func (r *restoreRun) addKeyPatterns(state *archive.State) {
 	}
 }
 
-// load loads an RDB file into the cluster, once checkCluster has succeeded.
-func (r *restoreRun) load(path string) error {
+// mergeOrPreview is the part of load that compares the file with the cluster key by key.
+func (r *restoreRun) mergeOrPreview(path string, point *restore.Contents) error {
+	m := &mergeRun{importRun: r.importRun, restoreMode: r.restoreMode}
+	if err := m.readSettings(); err != nil {
+		return err
+	}
+	if point != nil {
+		m.patterns = point.KeyPatterns
+	}
+	if err := m.verifyFile(path); err != nil {
+		return err
+	}
+	if r.dryRun {
+		return m.preview(path)
+	}
+	if backup := r.clusterBackup(); backup != nil && backup.Point != 0 {
+		r.printUndo(backup.URL, time.UnixMilli(backup.Point))
+	}
+	return m.apply(path)
+}
+
+// load loads an RDB file into the cluster, once checkCluster has succeeded. point is nil unless the file was made from
+// an archive.
+func (r *restoreRun) load(path string, point *restore.Contents) error {
+	if r.keyByKey() || r.dryRun {
+		return r.mergeOrPreview(path, point)
+	}
 	confirmed := func() error { return nil }
 	backup := r.clusterBackup()
-	if r.merge.given() {
-		if backup != nil && backup.Point != 0 {
-			r.printUndo(backup.URL, time.UnixMilli(backup.Point))
-		}
-		return r.mergeFile(path, r.merge)
-	}
 	began, check := r.began, r.requireEmpty // Clients may have written since checkCluster.
 	if r.replace {
 		check = confirmed
@@ -326,10 +373,10 @@ func (r *restoreRun) clusterBackup() *stats.Backup {
 	return nil
 }
 
-// printUndo shows the command that returns the cluster to a point. It is not wrapped, so that it can be pasted.
+// printUndo shows the command that returns the selection to a point. It is not wrapped, so that it can be pasted.
 func (r *restoreRun) printUndo(url string, point time.Time) {
-	fmt.Fprintf(r.out, "To undo this restore, run `troupe restore %s --at %s --replace`.\n",
-		suggest.Quote(restore.Printable(url)), restore.FormatTime(point))
+	fmt.Fprintf(r.out, "To undo this restore and later writes, run `troupe restore %s --at %s%s --replace`.\n",
+		suggest.Quote(restore.Printable(url)), restore.FormatTime(point), r.selectionFlags)
 }
 
 // maxUndoLoss is the age of the cluster's newest point beyond which a confirmation mentions it.
@@ -347,7 +394,7 @@ func (r *restoreRun) undoWarning() string {
 		return ""
 	case b.Point == 0:
 		return " This cannot be undone, because the cluster has no restore point of its own."
-	case b.State != stats.BackupRunning || !r.replace && b.AgeMillis > maxUndoLoss.Milliseconds():
+	case b.State != stats.BackupRunning || r.keyByKey() && b.AgeMillis > maxUndoLoss.Milliseconds():
 		return fmt.Sprintf(" The cluster's newest restore point is %s old, so undoing this would lose the writes of "+
 			"that period.", cli.FormatDuration(time.Duration(b.AgeMillis)*time.Millisecond))
 	}

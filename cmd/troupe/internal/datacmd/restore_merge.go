@@ -7,26 +7,25 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
-	"github.com/troupedb/troupe/gateway/backup/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // A merge adds the keys of an RDB file to a cluster that keeps serving. Unlike an import, the merge runs
 // in this process and sends one RESTORE for each key. RESTORE refuses a key that exists, so a merge cannot undo a
-// client's write, and an interrupted merge can be repeated.
+// client's write, and an interrupted merge can be repeated. --replace with a selection is also a merge, which first
+// deletes the selected keys that the file lacks.
 
 // A batch of RESTORE commands is sent when it reaches one of these limits.
 const (
@@ -39,50 +38,40 @@ const verifyProgressKeys = 100_000
 
 var errClusterFull = errors.New("the cluster has reached maxmemory")
 
-// mergeFlags holds the flags of `troupe restore` that select a merge.
-type mergeFlags struct {
-	merge, overwrite bool
-	slots            *dump.SlotSet // nil selects all slots
-}
-
-func (m *mergeFlags) add(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.BoolVar(&m.merge, "merge", false, "add missing keys to the cluster and leave existing keys unchanged")
-	f.Func("slots", "merge only the keys in these `slots`, such as 0-1023,5000", func(text string) (err error) {
-		if m.slots, err = dump.ParseSlotSet(text); err == nil && m.slots.Len() == 0 {
-			return errors.New("name at least one slot")
-		}
-		return err
-	})
-	f.BoolVar(&m.overwrite, "overwrite", false, "like --merge, but also overwrite existing keys")
-}
-
-func (m *mergeFlags) given() bool { return m.merge || m.overwrite || m.slots != nil }
-
-// mergeRun holds the state of a merge.
+// mergeRun holds the state of a merge or of a dry run.
 type mergeRun struct {
 	*importRun
-	mergeFlags
-	patterns   *topology.KeyPatterns // the cluster's key patterns, which determine the slot of a key
+	restoreMode
+	patterns   *topology.KeyPatterns // determines the slot of a key
 	maxPayload int64                 // the cluster's proto-max-bulk-len
+
+	file   *rdb.Summary // set by verifyFile; it has only the selected libraries
+	inFile keySet       // the selected keys of the file, with --replace
 
 	db      int      // the database that the connection has selected
 	batch   []byte   // commands that have not been sent
 	pending []string // the key of each command in batch
 
-	total, written, kept, libraries int64
-	evictedBefore                   int64 // see evictedKeys
+	total, written, kept, deleted, libraries, deletedLibraries int64
+	evictedBefore                                              int64 // see evictedKeys
 }
 
-// mergeFile merges an RDB file into the cluster. It verifies the file before it changes anything.
-func (r *importRun) mergeFile(path string, flags mergeFlags) error {
-	m := &mergeRun{importRun: r, mergeFlags: flags}
-	if err := m.readSettings(); err != nil {
-		return err
-	}
-	if _, err := m.scan(path, m.verify); err != nil {
+// verifyFile reads an RDB file once. It must precede apply and preview.
+func (m *mergeRun) verifyFile(path string) (err error) {
+	m.file, err = m.scan(path, m.verify)
+	if err != nil {
 		return fmt.Errorf("%w\nThe cluster's data is unchanged", err)
 	}
+	m.file.Libraries = m.selection.SelectLibraries(m.file.Libraries)
+	slices.Sort(m.inFile)
+	if m.total == 0 && len(m.file.Libraries) == 0 && !m.selection.IsAll() {
+		m.printf("WARNING: nothing in the backup matches%s.", m.selectionFlags)
+	}
+	return nil
+}
+
+// apply merges an RDB file into the cluster.
+func (m *mergeRun) apply(path string) error {
 	m.began, m.evictedBefore = time.Now(), m.evictedKeys()
 	switch err := m.load(path); {
 	case errors.Is(err, errClusterFull):
@@ -117,7 +106,7 @@ func (m *mergeRun) readSettings() error {
 	return nil
 }
 
-// scan decodes an RDB file, and calls visit for each key that is in the selected slots and has not expired.
+// scan decodes an RDB file, and calls visit for each key that is selected and has not expired.
 func (m *mergeRun) scan(path string, visit func(io.ReaderAt, *rdb.Record) error) (*rdb.Summary, error) {
 	f, size, err := openRDBFile(path)
 	if err != nil {
@@ -127,9 +116,13 @@ func (m *mergeRun) scan(path string, visit func(io.ReaderAt, *rdb.Record) error)
 	summary, err := rdb.Read(f, rdb.Options{
 		Config: engine.DefaultConfig(), Now: time.Now().UnixMilli(), Shards: 1, Shard: func(uint16) int { return 0 },
 		Emit: func(_ int, ops []byte) ([]byte, error) { return ops, context.Cause(m.ctx) },
-		Skip: func(key []byte) bool { return m.slots != nil && !m.slots.Has(int(slot.Under(m.patterns, key))) },
 		// The decoded operations are discarded, because RESTORE takes a value as it is stored in the file.
-		Visit: func(record *rdb.Record) error { return visit(f, record) },
+		Visit: func(record *rdb.Record) error {
+			if !m.selection.HasKey(record.DB, record.Key, m.patterns) {
+				return nil
+			}
+			return visit(f, record)
+		},
 	})
 	if err == nil && summary.Bytes != size {
 		err = upstream.ErrTrailingBytes
@@ -141,7 +134,10 @@ func (m *mergeRun) scan(path string, visit func(io.ReaderAt, *rdb.Record) error)
 }
 
 func (m *mergeRun) verify(_ io.ReaderAt, record *rdb.Record) error {
-	if record.PayloadSize() > m.maxPayload {
+	if m.replace {
+		m.inFile = append(m.inFile, hashKey(record.DB, record.Key))
+	}
+	if m.keyByKey() && record.PayloadSize() > m.maxPayload {
 		return fmt.Errorf("the value of %s exceeds proto-max-bulk-len; raise that setting and "+
 			"client-query-buffer-limit above %d", client.Quote(record.Key), record.PayloadSize())
 	}
@@ -151,25 +147,28 @@ func (m *mergeRun) verify(_ io.ReaderAt, record *rdb.Record) error {
 	return nil
 }
 
-// load merges the file. With --slots, it leaves the function libraries alone, because they belong to no slot.
 func (m *mergeRun) load(path string) error {
-	summary, err := m.scan(path, m.restore)
-	if err != nil {
+	if m.replace {
+		if err := m.deleteSurplus(); err != nil {
+			return err
+		}
+	}
+	if _, err := m.scan(path, m.restore); err != nil {
 		return err
 	}
-	if err := m.flush(); err != nil || m.slots != nil {
+	if err := m.flush(); err != nil {
 		return err
 	}
-	for _, code := range summary.Libraries {
+	for _, code := range m.file.Libraries {
 		args := []string{"FUNCTION", "LOAD", code}
-		if m.overwrite {
+		if m.overwrites() {
 			args = []string{"FUNCTION", "LOAD", "REPLACE", code}
 		}
 		if _, err := m.node.Call(args...); err == nil {
 			m.libraries++
 		} else if strings.HasPrefix(err.Error(), "OOM ") {
 			return fmt.Errorf("cannot load a function library of %s: %w", path, errClusterFull)
-		} else if m.overwrite || !strings.HasSuffix(err.Error(), "already exists") {
+		} else if m.overwrites() || !strings.HasSuffix(err.Error(), "already exists") {
 			return fmt.Errorf("cannot load a function library of %s: %w", path, err)
 		}
 	}
@@ -182,10 +181,9 @@ func (m *mergeRun) restore(file io.ReaderAt, record *rdb.Record) error {
 		if err := m.flush(); err != nil {
 			return err
 		}
-		if _, err := m.node.Call("SELECT", strconv.Itoa(record.DB)); err != nil {
+		if err := m.selectDB(record.DB); err != nil {
 			return err
 		}
-		m.db = record.DB
 	}
 	payload, err := record.Payload(file)
 	if err != nil {
@@ -193,7 +191,7 @@ func (m *mergeRun) restore(file io.ReaderAt, record *rdb.Record) error {
 	}
 	expiry := strconv.AppendInt(nil, record.Expiry, 10)
 	args := [][]byte{[]byte("RESTORE"), record.Key, expiry, payload, []byte("ABSTTL")}
-	if m.overwrite {
+	if m.overwrites() {
 		args = append(args, []byte("REPLACE"))
 	}
 	m.batch, m.pending = append(m.batch, client.Command(args...)...), append(m.pending, string(record.Key))
@@ -201,6 +199,14 @@ func (m *mergeRun) restore(file io.ReaderAt, record *rdb.Record) error {
 		return nil
 	}
 	return m.flush()
+}
+
+func (m *mergeRun) selectDB(db int) (err error) {
+	if db != m.db {
+		m.db = db
+		_, err = m.node.Call("SELECT", strconv.Itoa(db))
+	}
+	return err
 }
 
 // flush sends the batch and reads its replies.
@@ -239,27 +245,45 @@ func (m *mergeRun) flush() error {
 // keepExisting counts the keys that were refused for lack of memory as kept, and fails if one of them had to be
 // written. A full node refuses RESTORE before it checks whether the key exists.
 func (m *mergeRun) keepExisting(refused []string) error {
-	if len(refused) == 0 {
-		return nil
-	}
-	var batch []byte
-	for _, key := range refused {
-		batch = append(batch, client.Command([]byte("EXISTS"), []byte(key))...)
-	}
-	if err := m.node.Conn.SendRaw(batch); err != nil {
+	exists, err := m.exist(refused)
+	if err != nil {
 		return err
 	}
-	for _, key := range refused {
-		v, err := m.node.Conn.Read(cli.ReplyTimeout)
-		if err != nil {
-			return err
-		}
-		if m.overwrite || string(v.Text) != "1" {
+	for i, key := range refused {
+		if m.overwrites() || !exists[i] {
 			return fmt.Errorf("cannot restore the key %s: %w", client.Quote([]byte(key)), errClusterFull)
 		}
 		m.kept++
 	}
 	return nil
+}
+
+// exist reports for each key whether the selected database has it.
+func (m *mergeRun) exist(keys []string) ([]bool, error) { return m.sendForEach("EXISTS", keys) }
+
+// sendForEach pipelines a command for each key, and reports which of them have replied with 1.
+func (m *mergeRun) sendForEach(command string, keys []string) (results []bool, _ error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	var batch []byte
+	for _, key := range keys {
+		batch = append(batch, client.Command([]byte(command), []byte(key))...)
+	}
+	if err := m.node.Conn.SendRaw(batch); err != nil {
+		return nil, err
+	}
+	for range keys {
+		v, err := m.node.Conn.Read(cli.ReplyTimeout)
+		if err != nil {
+			return nil, err
+		}
+		if v.Kind == client.Error {
+			return nil, m.node.ExplainError(string(v.Text))
+		}
+		results = append(results, string(v.Text) == "1")
+	}
+	return results, nil
 }
 
 var evictedKeysField = regexp.MustCompile(`(?m)^evicted_keys:(\d+)`)
@@ -275,17 +299,27 @@ func (m *mergeRun) evictedKeys() int64 {
 	return n
 }
 
+// keysAndLibraries returns a text such as "2 keys and 1 function library".
+func keysAndLibraries(keys, libraries int64) string {
+	switch libraries {
+	case 0:
+		return cli.FormatKeys(keys)
+	case 1:
+		return cli.FormatKeys(keys) + " and 1 function library"
+	}
+	return fmt.Sprintf("%s and %d function libraries", cli.FormatKeys(keys), libraries)
+}
+
 func (m *mergeRun) printSummary() {
-	text := "Added " + cli.FormatKeys(m.written)
-	if m.overwrite {
-		text = "Wrote " + cli.FormatKeys(m.written)
+	text, deleted := "Added ", "No key was deleted."
+	if m.overwrites() {
+		text = "Wrote "
 	}
-	if m.libraries == 1 {
-		text += " and 1 function library"
-	} else if m.libraries > 1 {
-		text += fmt.Sprintf(" and %d function libraries", m.libraries)
+	text += keysAndLibraries(m.written, m.libraries)
+	if m.replace {
+		text += " and deleted " + keysAndLibraries(m.deleted, m.deletedLibraries)
+		deleted = "Nothing outside the selection was changed."
 	}
-	deleted := "No key was deleted."
 	if after := m.evictedKeys(); after == control.Unknown || m.evictedBefore == control.Unknown {
 		deleted = "INFO failed, so it is unknown whether the cluster evicted keys to make room."
 	} else if evicted := after - m.evictedBefore; evicted > 0 {

@@ -39,6 +39,10 @@ func (r *restoreRun) restoreSettings(settings map[string][]byte) error {
 			pairs, restored = append(pairs, name, value), append(restored, shown)
 		}
 	}
+	if r.dryRun {
+		r.printf("Would restore %s.", countAndList(restored, "setting"))
+		return nil
+	}
 	if len(pairs) > 0 {
 		if _, err := r.node.Call(append([]string{"CONFIG", "SET"}, pairs...)...); err != nil {
 			return fmt.Errorf("cannot restore the settings: %w\nThe cluster's data is unchanged", err)
@@ -98,10 +102,17 @@ func (r *restoreRun) restoreUsers(lines [][]byte) error {
 	}
 	var restored []string
 	for _, u := range append(users, last...) {
+		restored = append(restored, suggest.Quote(u.name))
+		if r.dryRun {
+			continue
+		}
 		if _, err := r.node.Call(slices.Concat([]string{"ACL", "SETUSER", u.name, "reset"}, u.rules)...); err != nil {
 			return errors.Join(fmt.Errorf("cannot restore user %s: %w", suggest.Quote(u.name), err), errUsersIncomplete)
 		}
-		restored = append(restored, suggest.Quote(u.name))
+	}
+	if r.dryRun {
+		r.printf("Would restore %s.", countAndList(restored, "user"))
+		return nil
 	}
 	r.printf("Restored %s. Logins now need the passwords from the time of the point.", countAndList(restored, "user"))
 	return nil

@@ -28,6 +28,8 @@ type Writer struct {
 	keys    int
 	// AfterChunk, if not nil, is called after each chunk is written.
 	AfterChunk func()
+	// Include, if not nil, reports whether to write a key. It must not retain the key.
+	Include func(db int, key []byte) bool
 	// MinVersion is the lowest RDB version that the file may have.
 	MinVersion int
 }
@@ -84,6 +86,9 @@ func (w *Writer) Add(ctx context.Context, ks *keyspace.Keyspace) error {
 			w.refs = w.refs[:0]
 			pos = ks.Scan(db, pos, scanBatch, func(r data.Ref) { w.refs = append(w.refs, r) })
 			for _, r := range w.refs {
+				if w.Include != nil && !w.Include(db, ks.Arena.Key(r)) {
+					continue
+				}
 				if err := w.writeKey(ks, r); err != nil {
 					return err
 				}
