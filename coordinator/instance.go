@@ -167,6 +167,14 @@ func (inst *instance) Post(f func()) {
 	})
 }
 
+// Background implements saga.Port.
+func (inst *instance) Background(f func()) {
+	go func() {
+		f()
+		inst.coords.deliver(inst.id, postedMsg{})
+	}()
+}
+
 // Blocked implements saga.Port.
 func (inst *instance) Blocked(b *saga.Blocked) { inst.blocked = b }
 

@@ -215,8 +215,8 @@ func TestFlushWithUnknownOutcomeIsReported(t *testing.T) {
 		topo.Assignments[unassignedShard] = topology.Assignment{Primary: 2, Epoch: 2}
 	})
 	var unknown []bool
-	tr.node.Env.BeginFlush = func(*saga.Call) saga.FlushReporter {
-		return func(_ []saga.Flush, outcomeUnknown bool) { unknown = append(unknown, outcomeUnknown) }
+	tr.node.Env.BeginFlush = func(*saga.Call, time.Time) saga.FlushReporter {
+		return func(_ *saga.Flushes, outcomeUnknown bool) { unknown = append(unknown, outcomeUnknown) }
 	}
 	tr.start("FLUSHALL")
 	tr.expect("Run to node 2")

@@ -35,6 +35,7 @@ func TestConsoleBackupsPage(t *testing.T) {
 	page.awaitText("h2", "Backups are off.")
 	b.mustDo("CONFIG", "SET", "backup-url", archive, "backup-interval", "200ms")
 	eventually(t, "a restore point", func() bool { return infoField(t, b.addr(), "troupe_backup_point_time") != "0" })
+	b.mustDo("SET", "k", "v")
 	b.mustDo("FLUSHALL")
 	c.awaitPoint(archive)
 	page.awaitText("h2", "The newest restore point is")
@@ -44,6 +45,7 @@ func TestConsoleBackupsPage(t *testing.T) {
 	restore := a.cliCommand()
 	restore.Args, restore.Dir = command, t.TempDir()
 	mustRun(t, restore)
+	b.mustDo("RENAME", "k", "restored")
 
 	b.terminate()
 	c.start(b)

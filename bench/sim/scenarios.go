@@ -150,6 +150,10 @@ var baseScenarios = []*Scenario{
 		faults: []fault{delayHolds},
 	},
 	{
+		Name: "backups-flushes", Nodes: []int{2, 3}, Witnesses: 1, ReplicationFactor: 1, backups: true, clients: 3,
+		faultCount: 1, faults: []fault{flushInEveryWay},
+	},
+	{
 		Name: "backups-hung-node", Nodes: []int{3}, ReplicationFactor: 1, backups: true, clients: 3, faultCount: 1,
 		faults: []fault{hangDuringRounds},
 	},

@@ -87,7 +87,7 @@ var beforeMerge = []string{
 	// Full nodes
 	"full-crashes", "full-cache-join", "dense-full-cache-restarts", "full-partial-repair", "full-writes-during-drain",
 	// Backups
-	"backups-late-holds", "backups-splits-on-disk", "backups-blackouts", "owners-restarts",
+	"backups-late-holds", "backups-flushes", "backups-splits-on-disk", "backups-blackouts", "owners-restarts",
 }
 
 // everydayLoads lists the loads of a plain `go test`, which cover each placement. The others run before a merge.

@@ -20,6 +20,7 @@ type store struct {
 	random    *rand.Rand
 	repaired  bool
 	downUntil time.Time
+	hungUntil time.Time
 	created   map[string]time.Time // when each object came to exist
 }
 
@@ -43,6 +44,8 @@ func (s *store) nextFate() (fate, time.Duration) {
 	defer s.mu.Unlock()
 	latency := time.Duration(1+s.random.IntN(30)) * time.Millisecond
 	switch n := s.random.IntN(200); {
+	case time.Now().Before(s.hungUntil):
+		return fails, time.Until(s.hungUntil)
 	case s.repaired:
 	case time.Now().Before(s.downUntil), n < 6:
 		return fails, latency
@@ -62,6 +65,13 @@ func (s *store) setRepaired(repaired bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.repaired = repaired
+}
+
+// hang leaves all requests unanswered for at least the given time.
+func (s *store) hang(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hungUntil = time.Now().Add(d)
 }
 
 func (s *store) createdAt(name string) time.Time {

@@ -64,6 +64,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 	n.assembleSessions(cfg, lease)
 	n.assembleServices(cfg)
 	commands.Register(n.Server, commands.Deps{
+		Flushes:  n.flushRecorder(),
 		Settings: n.Settings, Info: n.Info, Saver: n.saver, Shutdown: n.shutdown, Hub: n.hub, Tracker: n.tracker,
 		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream, Users: n.users,
 		Archiver: n.Archiver, Audit: n.audit, Standby: n.Standby, Diagnostics: n.diagnostics,
@@ -159,7 +160,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Changed: n.applyUpstream,
 	})
 	n.Archiver = n.newArchiver(cfg)
-	env.OnFlushAll, env.BeginFlush = n.onFlushAll, n.audit.FlushRecorder(n.Archiver)
+	env.OnFlushAll, env.BeginFlush, env.UndoPoints = n.onFlushAll, n.flushRecorder().BeginFlush, n.Archiver
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Options{
 		System: n.Coordinator.System, Network: cfg.Network, Backups: n.Archiver, State: n.UpstreamState,

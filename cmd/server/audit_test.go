@@ -301,7 +301,9 @@ func TestRestoreToUndoesAFlush(t *testing.T) {
 		}
 		eventually(t, "the same time in the audit log", func() bool {
 			return slices.ContainsFunc(readAudit(t, dirs[i]), func(e audit.Entry) bool {
-				return e.Action == "flushall" && int64(e.RestoreTo) == events[0].RestoreTo.UnixMilli()
+				return e.Action == "flushall" && int64(e.RestoreTo) == events[0].RestoreTo.UnixMilli() &&
+					e.Undo == nodes[i].Target().Troupe(
+						fmt.Sprintf("restore /archive --at %v --db all --merge", e.RestoreTo))
 			})
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/troupedb/troupe/gateway/backup/archiver"
+	"github.com/troupedb/troupe/gateway/node/audit"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -16,6 +17,13 @@ func (n *Node) newArchiver(cfg *Config) *archiver.Service {
 		Fenced: n.Server.Lease.Fenced, CommandCount: n.CommandCount, State: n.archivedState,
 		Upstream: n.UpstreamState, Loading: n.loadingImport,
 	})
+}
+
+func (n *Node) flushRecorder() *audit.FlushRecorder {
+	return &audit.FlushRecorder{
+		Log: n.audit, Backups: n.Archiver, Target: n.Target, Loading: n.loadingImport,
+		URL: func() string { return n.Archiver.Status().URL },
+	}
 }
 
 // loadingImport reports whether an import or a standby has loaded only some of its keys.

@@ -213,7 +213,7 @@ func swapdb(t *saga.Tx) {
 		t.Out.Error(reply.ErrDBIndex)
 		return
 	}
-	t.NoteFlush(int(a), int(b))
+	t.NoteSwap(int(a), int(b))
 	runOnAllShards(t, "~swapdb", t.Args[1], t.Args[2])
 	notifyFlushed(t)
 	t.Out.OK()

@@ -89,6 +89,8 @@ func (lb *loopback) Respond(resp *engine.SagaResponse) {
 }
 func (lb *loopback) Post(func())           { panic("unexpected call to Post") }
 func (lb *loopback) Blocked(*saga.Blocked) { panic("unexpected blocked command") }
+
+func (lb *loopback) Background(func()) { panic("unexpected background work") }
 func (lb *loopback) Reply(out *reply.Writer, _ []func()) {
 	lb.kinds = append(lb.kinds, "reply")
 	lb.reply = flattenReply(out)

@@ -23,6 +23,8 @@ type Port interface {
 	SendMessage(m *txn.Message)
 	// Post runs f on the client connection's goroutine, and then arranges for PostDone to be called.
 	Post(f func())
+	// Background is like Post, but runs f, which may block, on a goroutine of its own.
+	Background(f func())
 	// Blocked announces that the next posted function blocks the client. From then on, the client's reply is delivered
 	// through b.
 	Blocked(b *Blocked)
@@ -69,6 +71,7 @@ type Coordinator struct {
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
 	// Later attempts exempt such rounds from the limit.
 	largeInput bool
+	undoPoint  undoPoint // belongs to another goroutine in the phase awaitingPoint
 
 	restarts      int  // the number of attempts whose time was outdated
 	locksFirst    bool // see lockFirst
@@ -93,10 +96,11 @@ type Coordinator struct {
 type phase uint8
 
 const (
-	notStarted phase = iota
-	attempting       // An attempt is in progress.
-	posted           // The attempt is paused while a function runs on the client connection's goroutine.
-	backingOff       // The next attempt waits for a tick, which a new topology also triggers.
+	notStarted    phase = iota
+	attempting          // An attempt is in progress.
+	posted              // The attempt is paused while a function runs on the client connection's goroutine.
+	backingOff          // The next attempt waits for a tick, which a new topology also triggers.
+	awaitingPoint       // The next attempt waits for a restore point; see Tx.NoteFlush.
 	ended
 )
 
@@ -199,8 +203,11 @@ func (c *Coordinator) Tick() {
 	c.proceed()
 }
 
-// PostDone resumes the saga after the function passed to Port.Post has run.
+// PostDone resumes the saga after the function passed to Port.Post or Port.Background has run.
 func (c *Coordinator) PostDone() {
+	if c.phase == awaitingPoint {
+		c.retry()
+	}
 	c.unpause()
 	c.proceed()
 }
@@ -208,7 +215,7 @@ func (c *Coordinator) PostDone() {
 // HandleLeaseLoss fails the call because the node has lost its lease and might never hear from the other nodes again.
 // It does nothing if the outcome is settled or is about to be settled on this node.
 func (c *Coordinator) HandleLeaseLoss() {
-	if c.phase == backingOff {
+	if c.phase == backingOff || c.phase == awaitingPoint {
 		c.replyWithError(ErrDown)
 		c.phase = ended
 		return
@@ -268,7 +275,7 @@ func (c *Coordinator) beginProgram(slots *topology.Slots) {
 		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
 	c.run.topo, c.sharedLocks = c.attempt.Topology(), c.env.sharesLocks(c.call)
 	c.discoversKeys = c.env.IsDynamic(c.call) || spec.Workspace || spec.StartSlot != nil
-	c.run.memory, c.run.rehearsal.caution = &c.script, c.caution
+	c.run.memory, c.run.rehearsal.caution, c.run.undoPoint = &c.script, c.caution, c.undoPoint
 	if c.locksFirst {
 		c.run.used = c.used
 	}
@@ -359,7 +366,7 @@ func (c *Coordinator) finish() {
 		c.fail(r.limitError)
 	case r.needsClient:
 		c.attempt.Abort(commit.CallerFailed)
-	case r.escalated, r.diverged:
+	case r.escalated, r.diverged, r.needsUndoPoint:
 		c.attempt.Abort(commit.Restarted)
 	case r.undo:
 		c.fail(ErrRolledBack)
@@ -432,6 +439,8 @@ func (c *Coordinator) runAgain(kind commit.ActionKind) {
 		c.run.blocked.Retry() // This comes first, because the reply would confirm the wait.
 		c.reply()
 		c.phase = ended
+	case c.run.needsUndoPoint:
+		c.awaitUndoPoint()
 	case kind == commit.RetryLater:
 		c.phase = backingOff
 	default:

@@ -41,6 +41,9 @@ type run struct {
 
 	outdatedRounds int // the rounds that have completed since its time was found outdated; see mayRunOn
 
+	undoPoint      undoPoint // that of the coordinator
+	needsUndoPoint bool      // It was stopped by Tx.NoteFlush.
+
 	tooLarge    bool        // It was stopped because it exceeded the reply limit.
 	needsClient bool        // It was stopped by Mode.ReturnIfDelegated.
 	limitError  reply.Error // the argument of Tx.AbortAtLimit, if it was called
@@ -101,6 +104,8 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 				r.limitError = p.reason
 			case needsClient:
 				r.needsClient, r.escalated = call.Batch == nil, call.Batch != nil
+			case needsUndoPoint:
+				r.needsUndoPoint = true
 			case diverged:
 				r.diverged = true
 			default:

@@ -66,8 +66,11 @@ type Env struct {
 	// if the reply need not wait.
 	OnFlushAll func(*Call) (beforeReply func(done func()))
 	// BeginFlush, if not nil, is called before the first FLUSHALL, FLUSHDB or SWAPDB of each run of a call, on any
-	// goroutine. It returns the function that receives the run's flushes, which is never called if the run aborts.
-	BeginFlush func(*Call) FlushReporter
+	// goroutine. point is the result of UndoPoints.AwaitUndoPoint, or zero if the call has not waited. BeginFlush
+	// returns the function that receives the run's flushes, which is never called if the run aborts.
+	BeginFlush func(call *Call, point time.Time) FlushReporter
+	// UndoPoints may be nil.
+	UndoPoints UndoPoints
 
 	Counters
 	// TwoPhaseCommits counts the sagas that this node has committed with two-phase commit.

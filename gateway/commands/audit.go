@@ -17,7 +17,8 @@ import (
 // is not recorded with these arguments.
 type describer func(cmd *command.Info, args [][]byte) (shown []string, audited bool)
 
-// auditedCommands maps the full name of each local command that is recorded to its describer.
+// auditedCommands maps the full name of each local command that is recorded to its describer. FUNCTION DELETE and
+// FUNCTION FLUSH record themselves; see scripting.RemovalCommands.
 var auditedCommands = map[string]describer{
 	"config|set":     describeArgs,
 	"config|rewrite": describeArgs,
@@ -30,8 +31,6 @@ var auditedCommands = map[string]describer{
 
 	"function|load":    describeLibrary,
 	"function|restore": describePayload,
-	"function|delete":  describeArgs,
-	"function|flush":   describeArgs,
 
 	"cluster|forget":          describeArgs,
 	"shutdown":                describeArgs,

@@ -43,6 +43,7 @@ type Deps struct {
 	Exporter    *downstream.Exporter
 	Importer    *upstream.Importer
 	Audit       *audit.Log
+	Flushes     *audit.FlushRecorder
 	Archiver    *archiver.Service
 	Standby     *standby.Service
 	Diagnostics *diagnostics.Collector
@@ -77,6 +78,7 @@ func (d *Deps) commands() []session.Command {
 		info.Commands(d.Info),
 		persistence.Commands(d.Saver, d.Shutdown),
 		scripting.Commands,
+		scripting.RemovalCommands(d.Flushes),
 		pubsub.Commands(d.Hub, d.Feed),
 		tracking.Commands(d.Tracker),
 		downstream.Commands(d.Exporter),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/backup/restore"
 	"github.com/troupedb/troupe/gateway/node/audit"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -40,10 +41,32 @@ func (c *Console) handleAudit(w http.ResponseWriter, r *http.Request) {
 
 // archiveView describes what the backup archive can restore.
 type archiveView struct {
-	Oldest time.Time       `json:"oldest"`
-	Newest time.Time       `json:"newest"`
-	Events []archive.Event `json:"events"`           // oldest first
-	Damage string          `json:"damage,omitempty"` // why later points or some events cannot be read
+	Oldest time.Time   `json:"oldest"`
+	Newest time.Time   `json:"newest"`
+	Events []eventView `json:"events"`           // oldest first
+	Damage string      `json:"damage,omitempty"` // why later points or some events cannot be read
+}
+
+// eventView is an event of the archive, with the command that an operator may need for it.
+type eventView struct {
+	Time    time.Time `json:"time"`
+	Text    string    `json:"text"`
+	Caption string    `json:"caption,omitempty"`
+	Command string    `json:"command,omitempty"`
+}
+
+func (c *Console) viewOfEvent(e *archive.Event) eventView {
+	v, url := eventView{Time: e.Time, Text: e.Text}, c.cfg.Settings.Value("backup-url")
+	switch target := c.cfg.Target(); {
+	case e.Undo != nil:
+		if e.Undo.Slots != "" { // With --cluster-enabled, only the flushed node accepts these keys.
+			target = target.At(e.Undo.Node)
+		}
+		v.Caption, v.Command = restore.UndoCaption(e.Undo), target.Undo("troupe", url, e)
+	case !e.RestoreTo.IsZero():
+		v.Caption, v.Command = restore.SaveCaption, suggest.SavePoint(url, e.RestoreTo)
+	}
+	return v
 }
 
 // handleArchive sends an archiveView. It reads the archive itself, so that it shows what a restore would find.
@@ -75,7 +98,10 @@ func (c *Console) readArchive(ctx context.Context) (*archiveView, error) {
 		return nil, err
 	}
 	events, err := h.Events(ctx, time.Time{}, maxArchiveEvents)
-	v := &archiveView{Oldest: h.Oldest().Time, Newest: h.Newest().Time, Events: events.List}
+	v := &archiveView{Oldest: h.Oldest().Time, Newest: h.Newest().Time}
+	for i := range events.List {
+		v.Events = append(v.Events, c.viewOfEvent(&events.List[i]))
+	}
 	if h.Incomplete != nil {
 		v.Damage = h.Incomplete.Error()
 	} else if len(h.Damaged) > 0 {

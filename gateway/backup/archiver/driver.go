@@ -46,6 +46,7 @@ func (d *driver) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case tick:
 		d.ticking.Store(false)
+		d.hurryEvents(d.cluster)
 		d.tick()
 	case hurry:
 		if d.term != nil {
@@ -57,6 +58,9 @@ func (d *driver) Receive(ctx actor.Context) {
 	case completion:
 		if m.term == d.term {
 			d.step(m.deliver)
+			if d.term.leader.Demanded() { // A client may be waiting, so the next round must not wait for a tick.
+				d.step(d.term.leader.Tick)
+			}
 		}
 	case *actor.Stopping, *actor.Restarting:
 		d.endTerm()

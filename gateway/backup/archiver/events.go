@@ -3,6 +3,7 @@ package archiver
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
 	"github.com/troupedb/troupe/shard/storage/archive"
@@ -13,6 +14,21 @@ import (
 func (s *Service) AddEvent(e archive.Event) {
 	if s.settings.Load().URL != "" {
 		s.responder.events.add(e)
+	}
+}
+
+const (
+	// maxEventDelay is the longest backup-interval with which an event waits for a regular round.
+	maxEventDelay = 2 * time.Second
+	// eventDemand is the ID of the requests of hurryEvents. The IDs that callers wait for are odd.
+	eventDemand = 2
+)
+
+// hurryEvents asks for a round if events would wait long for one, because an operator looks for them at once.
+func (s *Service) hurryEvents(cluster Cluster) {
+	if s.settings.Load().Interval > maxEventDelay && s.responder.events.pending() &&
+		s.Status().Condition == rounds.Running {
+		s.spawn(func() { s.hurryLeader(s.ctx, cluster, eventDemand) })
 	}
 }
 

@@ -70,6 +70,26 @@ func decodeOwnership(m *troupev1.BackupOwnership) rounds.Ownership {
 	}
 }
 
+func encodeUndo(u *archive.Undo) *troupev1.BackupUndo {
+	if u == nil {
+		return nil
+	}
+	return &troupev1.BackupUndo{
+		Swaps: u.Swaps, Databases: u.Databases, Slots: u.Slots, Libraries: u.Libraries, Replace: u.Replace,
+		Stale: u.Stale, Host: u.Node.Host, Port: uint32(u.Node.Port), Tls: u.Node.TLS, Password: u.Node.Password,
+	}
+}
+
+func decodeUndo(m *troupev1.BackupUndo) *archive.Undo {
+	if m == nil {
+		return nil
+	}
+	return &archive.Undo{
+		Swaps: m.Swaps, Databases: m.Databases, Slots: m.Slots, Libraries: m.Libraries, Replace: m.Replace,
+		Stale: m.Stale, Node: archive.Endpoint{Host: m.Host, Port: int(m.Port), TLS: m.Tls, Password: m.Password},
+	}
+}
+
 func encodeRequest(r *rounds.Request) []byte {
 	a := &r.Announcement
 	m := &troupev1.BackupRequest{
@@ -78,6 +98,7 @@ func encodeRequest(r *rounds.Request) []byte {
 		Announcement: &troupev1.BackupAnnouncement{
 			Condition: uint32(a.Condition), Reason: encodeText(a.Reason), Manifest: a.Manifest, Round: a.Round,
 			Point: encodeTime(a.Point), PointAgeNanos: int64(a.PointAge), Owner: encodeOwnership(&a.Owner),
+			Demands: a.Demands,
 		},
 	}
 	for _, p := range r.Shards {
@@ -105,7 +126,8 @@ func decodeRequest(payload []byte) (r rounds.Request, _ error) {
 		Announcement: rounds.Announcement{
 			Condition: rounds.Condition(a.GetCondition()), Reason: string(a.GetReason()), Manifest: a.GetManifest(),
 			Round: a.GetRound(), Point: decodeTime(a.GetPoint()), PointAge: time.Duration(a.GetPointAgeNanos()),
-			Owner: decodeOwnership(a.GetOwner()),
+			Owner:   decodeOwnership(a.GetOwner()),
+			Demands: a.GetDemands(),
 		},
 	}
 	for _, p := range m.Shards {
@@ -132,7 +154,7 @@ func encodeResponse(r *rounds.Response) []byte {
 	for _, e := range r.Events {
 		m.Events = append(m.Events, &troupev1.BackupEvent{
 			Time: encodeTime(e.Time), Kind: []byte(e.Kind), Text: encodeText(e.Text),
-			RestoreTo: encodeTime(e.RestoreTo),
+			RestoreTo: encodeTime(e.RestoreTo), Undo: encodeUndo(e.Undo),
 		})
 	}
 	return troupev1.Encode(m)
@@ -163,7 +185,7 @@ func decodeResponse(payload []byte) (r rounds.Response, _ error) {
 	for _, e := range m.Events {
 		r.Events = append(r.Events, archive.Event{
 			Time: decodeTime(e.Time), Kind: archive.EventKind(e.Kind), Text: string(e.Text),
-			RestoreTo: decodeTime(e.RestoreTo),
+			RestoreTo: decodeTime(e.RestoreTo), Undo: decodeUndo(e.Undo),
 		})
 	}
 	return r, nil

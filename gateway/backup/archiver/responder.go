@@ -37,7 +37,7 @@ type responder struct {
 	enabledAt    time.Duration // when backup-url changed
 	fencedAt     time.Duration // when the cluster was last known to be fenced
 
-	awaited map[uint64]chan<- struct{} // by round; guarded by mu; see awaitRound
+	demands demands
 }
 
 // target is the archive that a node writes to.
@@ -181,7 +181,7 @@ func (r *responder) acceptAnnouncement(request *rounds.Request) (*target, error)
 	}
 	r.announcement, r.announcedAt = a, now
 	r.events.confirm(a.Round)
-	r.signalRound(&a)
+	r.demands.serve(&a)
 	switch {
 	case request.ArchiveID == 0:
 		return nil, nil

@@ -135,6 +135,7 @@ func (h *History) Events(ctx context.Context, since time.Time, limit int) (Event
 			if e.RestoreTo.Before(h.Oldest().Time) {
 				e.RestoreTo = time.Time{}
 			}
+			e.Undo = h.usableUndo(m, &e)
 			e.Kind, e.Text = archive.EventKind(Printable(string(e.Kind))), Printable(e.Text)
 			events.List = append(events.List, e)
 		}

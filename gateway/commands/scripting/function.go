@@ -15,9 +15,7 @@ import (
 
 var functionCommands = []session.Command{
 	{Spec: &functionSpec},
-	{Spec: &functionDeleteSpec, Run: functionDelete, ForPeer: functionVersionForPeer, AlsoInTx: true},
 	{Spec: &functionDumpSpec, Run: functionDump},
-	{Spec: &functionFlushSpec, Run: functionFlush, ForPeer: functionVersionForPeer, AlsoInTx: true},
 	{Spec: &functionHelpSpec, Run: functionHelp},
 	{Spec: &functionKillSpec, Run: functionKill.run, ForPeer: functionKill.forPeer},
 	{Spec: &functionListSpec, Run: functionList},

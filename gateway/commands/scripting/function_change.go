@@ -130,29 +130,6 @@ func functionLoad(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func functionDelete(s *session.Session, r *session.LocalCall) {
-	name, idempotent := string(r.Args[2]), s.Port.ClusterMode
-	changeFunctions(s, r, (*reply.Writer).OK, func(current *script.Functions) (*script.Functions, error) {
-		if idempotent && current.Library(name) == nil {
-			return current, nil
-		}
-		return current.Without(name)
-	})
-}
-
-func functionFlush(s *session.Session, r *session.LocalCall) {
-	switch {
-	case len(r.Args) > 3:
-		r.Out.Error(handler.ErrBadSubcommand("FUNCTION", r.Args[1]))
-	case len(r.Args) == 3 && !handler.ArgIs(r, 2, "sync") && !handler.ArgIs(r, 2, "async"):
-		r.Out.Error(errFlushOption)
-	default:
-		changeFunctions(s, r, (*reply.Writer).OK, func(*script.Functions) (*script.Functions, error) {
-			return &script.Functions{}, nil
-		})
-	}
-}
-
 func functionRestore(s *session.Session, r *session.LocalCall) {
 	hasPolicy := len(r.Args) == 4
 	flush, replace := hasPolicy && handler.ArgIs(r, 3, "flush"), hasPolicy && handler.ArgIs(r, 3, "replace")
@@ -182,6 +159,14 @@ func functionRestore(s *session.Session, r *session.LocalCall) {
 // change is initially visible only to the transaction's later commands. The command runs again after the transaction to
 // apply the change cluster-wide (see session.Command.AlsoInTx).
 func changeFunctions(s *session.Session, r *session.LocalCall, writeReply func(*reply.Writer), edit libraryEdit) {
+	commitEdit(s, r, writeReply, edit, swapFunctions)
+}
+
+// commitEdit is like changeFunctions, with a replacement for swapFunctions.
+func commitEdit(
+	s *session.Session, r *session.LocalCall, writeReply func(*reply.Writer), edit libraryEdit,
+	commit func(context.Context, *session.Server, libraryEdit) (uint64, error),
+) {
 	if r.Tx != nil {
 		if next, err := edit(r.Tx.Functions()); err == nil {
 			r.Tx.UseFunctions(next)
@@ -190,7 +175,7 @@ func changeFunctions(s *session.Session, r *session.LocalCall, writeReply func(*
 	}
 	var version uint64
 	swap := func(ctx context.Context) (err error) {
-		version, err = swapFunctions(ctx, s.Server, edit)
+		version, err = commit(ctx, s.Server, edit)
 		return err
 	}
 	// The command waits for an unresponsive node until that node's lease has expired. The node cannot renew the lease

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// Commands lists the commands that this package implements.
+// Commands lists the commands that this package implements, except for RemovalCommands.
 var Commands = slices.Concat(functionCommands, []session.Command{
 	{Spec: &scriptSpec},
 	{Spec: &scriptDebugSpec, Run: scriptDebug},

@@ -5,7 +5,7 @@
 // entries come from these sources:
 //
 //   - Package commands records the administrative commands in its table auditedCommands.
-//   - Log.FlushRecorder serves the transactions that run FLUSHALL, FLUSHDB or SWAPDB.
+//   - A FlushRecorder records FLUSHALL, FLUSHDB, SWAPDB, FUNCTION FLUSH and FUNCTION DELETE.
 //   - Log.FailedLogin and Log.MembersChanged are called by the node.
 //   - Any other component may call Log.Record.
 //

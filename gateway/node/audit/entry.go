@@ -22,6 +22,10 @@ type Entry struct {
 	OutcomeUnknown bool `json:"outcome_unknown,omitempty"`
 	// RestoreTo is the time of a restore point that precedes the action, or 0 if there is none.
 	RestoreTo Time `json:"restore_to,omitempty"`
+	// Undo is the command line that reverses the action, along with the earlier flushes and swaps of its transaction.
+	Undo string `json:"undo,omitempty"`
+	// UndoIsStale means that Undo may lack the last writes before the action; see archive.Undo.Stale.
+	UndoIsStale bool `json:"undo_is_stale,omitempty"`
 }
 
 // attrs returns the entry's fields for the node's log, which adds the time itself.
@@ -38,6 +42,8 @@ func (e *Entry) attrs() []any {
 	add(e.Count > 0, slog.Int("count", e.Count))
 	add(e.OutcomeUnknown, slog.Bool("outcome_unknown", true))
 	add(e.RestoreTo != 0, slog.String("restore_to", e.RestoreTo.String()))
+	add(e.Undo != "", slog.String("undo", e.Undo))
+	add(e.UndoIsStale, slog.Bool("undo_is_stale", true))
 	return attrs
 }
 

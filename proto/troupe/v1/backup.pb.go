@@ -132,6 +132,7 @@ type BackupAnnouncement struct {
 	Point         int64                  `protobuf:"varint,5,opt,name=point,proto3" json:"point,omitempty"`
 	PointAgeNanos int64                  `protobuf:"varint,6,opt,name=point_age_nanos,json=pointAgeNanos,proto3" json:"point_age_nanos,omitempty"`
 	Owner         *BackupOwnership       `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	Demands       []uint64               `protobuf:"fixed64,15,rep,packed,name=demands,proto3" json:"demands,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -211,6 +212,13 @@ func (x *BackupAnnouncement) GetPointAgeNanos() int64 {
 func (x *BackupAnnouncement) GetOwner() *BackupOwnership {
 	if x != nil {
 		return x.Owner
+	}
+	return nil
+}
+
+func (x *BackupAnnouncement) GetDemands() []uint64 {
+	if x != nil {
+		return x.Demands
 	}
 	return nil
 }
@@ -676,6 +684,7 @@ type BackupEvent struct {
 	Kind          []byte                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	Text          []byte                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	RestoreTo     int64                  `protobuf:"varint,4,opt,name=restore_to,json=restoreTo,proto3" json:"restore_to,omitempty"`
+	Undo          *BackupUndo            `protobuf:"bytes,15,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -738,6 +747,130 @@ func (x *BackupEvent) GetRestoreTo() int64 {
 	return 0
 }
 
+func (x *BackupEvent) GetUndo() *BackupUndo {
+	if x != nil {
+		return x.Undo
+	}
+	return nil
+}
+
+// BackupUndo is an archive.Undo.
+type BackupUndo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Swaps         []byte                 `protobuf:"bytes,1,opt,name=swaps,proto3" json:"swaps,omitempty"`
+	Databases     []byte                 `protobuf:"bytes,2,opt,name=databases,proto3" json:"databases,omitempty"`
+	Slots         string                 `protobuf:"bytes,3,opt,name=slots,proto3" json:"slots,omitempty"`
+	Libraries     string                 `protobuf:"bytes,4,opt,name=libraries,proto3" json:"libraries,omitempty"`
+	Replace       bool                   `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
+	Stale         bool                   `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`
+	Host          string                 `protobuf:"bytes,7,opt,name=host,proto3" json:"host,omitempty"`
+	Port          uint32                 `protobuf:"varint,8,opt,name=port,proto3" json:"port,omitempty"`
+	Tls           bool                   `protobuf:"varint,9,opt,name=tls,proto3" json:"tls,omitempty"`
+	Password      bool                   `protobuf:"varint,10,opt,name=password,proto3" json:"password,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupUndo) Reset() {
+	*x = BackupUndo{}
+	mi := &file_troupe_v1_backup_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupUndo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupUndo) ProtoMessage() {}
+
+func (x *BackupUndo) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_backup_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupUndo.ProtoReflect.Descriptor instead.
+func (*BackupUndo) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_backup_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BackupUndo) GetSwaps() []byte {
+	if x != nil {
+		return x.Swaps
+	}
+	return nil
+}
+
+func (x *BackupUndo) GetDatabases() []byte {
+	if x != nil {
+		return x.Databases
+	}
+	return nil
+}
+
+func (x *BackupUndo) GetSlots() string {
+	if x != nil {
+		return x.Slots
+	}
+	return ""
+}
+
+func (x *BackupUndo) GetLibraries() string {
+	if x != nil {
+		return x.Libraries
+	}
+	return ""
+}
+
+func (x *BackupUndo) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
+func (x *BackupUndo) GetStale() bool {
+	if x != nil {
+		return x.Stale
+	}
+	return false
+}
+
+func (x *BackupUndo) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *BackupUndo) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *BackupUndo) GetTls() bool {
+	if x != nil {
+		return x.Tls
+	}
+	return false
+}
+
+func (x *BackupUndo) GetPassword() bool {
+	if x != nil {
+		return x.Password
+	}
+	return false
+}
+
 var File_troupe_v1_backup_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_backup_proto_rawDesc = "" +
@@ -752,7 +885,7 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\fannouncement\x18\x05 \x01(\v2\x1d.troupe.v1.BackupAnnouncementR\fannouncement\x12-\n" +
 	"\x06shards\x18\x06 \x03(\v2\x15.troupe.v1.BackupPlanR\x06shards\x12(\n" +
 	"\x10hold_limit_nanos\x18\a \x01(\x03R\x0eholdLimitNanos\x12!\n" +
-	"\finline_limit\x18\b \x01(\rR\vinlineLimit\"\xec\x01\n" +
+	"\finline_limit\x18\b \x01(\rR\vinlineLimit\"\x86\x02\n" +
 	"\x12BackupAnnouncement\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\rR\tcondition\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\fR\x06reason\x12\x1a\n" +
@@ -760,7 +893,8 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\x05round\x18\x04 \x01(\x04R\x05round\x12\x14\n" +
 	"\x05point\x18\x05 \x01(\x03R\x05point\x12&\n" +
 	"\x0fpoint_age_nanos\x18\x06 \x01(\x03R\rpointAgeNanos\x120\n" +
-	"\x05owner\x18\a \x01(\v2\x1a.troupe.v1.BackupOwnershipR\x05owner\"~\n" +
+	"\x05owner\x18\a \x01(\v2\x1a.troupe.v1.BackupOwnershipR\x05owner\x12\x18\n" +
+	"\ademands\x18\x0f \x03(\x06R\ademands\"~\n" +
 	"\x0fBackupOwnership\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x14\n" +
@@ -798,13 +932,27 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\bmanifest\x18\x01 \x01(\x04R\bmanifest\x12\x12\n" +
 	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\aR\x02id\x12\x12\n" +
-	"\x04size\x18\x04 \x01(\x03R\x04size\"h\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\"\x93\x01\n" +
 	"\vBackupEvent\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\fR\x04kind\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\fR\x04text\x12\x1d\n" +
 	"\n" +
-	"restore_to\x18\x04 \x01(\x03R\trestoreToB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
+	"restore_to\x18\x04 \x01(\x03R\trestoreTo\x12)\n" +
+	"\x04undo\x18\x0f \x01(\v2\x15.troupe.v1.BackupUndoR\x04undo\"\xfa\x01\n" +
+	"\n" +
+	"BackupUndo\x12\x14\n" +
+	"\x05swaps\x18\x01 \x01(\fR\x05swaps\x12\x1c\n" +
+	"\tdatabases\x18\x02 \x01(\fR\tdatabases\x12\x14\n" +
+	"\x05slots\x18\x03 \x01(\tR\x05slots\x12\x1c\n" +
+	"\tlibraries\x18\x04 \x01(\tR\tlibraries\x12\x18\n" +
+	"\areplace\x18\x05 \x01(\bR\areplace\x12\x14\n" +
+	"\x05stale\x18\x06 \x01(\bR\x05stale\x12\x12\n" +
+	"\x04host\x18\a \x01(\tR\x04host\x12\x12\n" +
+	"\x04port\x18\b \x01(\rR\x04port\x12\x10\n" +
+	"\x03tls\x18\t \x01(\bR\x03tls\x12\x1a\n" +
+	"\bpassword\x18\n" +
+	" \x01(\bR\bpasswordB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
 
 var (
 	file_troupe_v1_backup_proto_rawDescOnce sync.Once
@@ -818,7 +966,7 @@ func file_troupe_v1_backup_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_backup_proto_rawDescData
 }
 
-var file_troupe_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_troupe_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_troupe_v1_backup_proto_goTypes = []any{
 	(*BackupRequest)(nil),      // 0: troupe.v1.BackupRequest
 	(*BackupAnnouncement)(nil), // 1: troupe.v1.BackupAnnouncement
@@ -829,6 +977,7 @@ var file_troupe_v1_backup_proto_goTypes = []any{
 	(*BackupReport)(nil),       // 6: troupe.v1.BackupReport
 	(*BackupBlob)(nil),         // 7: troupe.v1.BackupBlob
 	(*BackupEvent)(nil),        // 8: troupe.v1.BackupEvent
+	(*BackupUndo)(nil),         // 9: troupe.v1.BackupUndo
 }
 var file_troupe_v1_backup_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.BackupRequest.announcement:type_name -> troupe.v1.BackupAnnouncement
@@ -841,11 +990,12 @@ var file_troupe_v1_backup_proto_depIdxs = []int32{
 	7,  // 7: troupe.v1.BackupReport.section_blob:type_name -> troupe.v1.BackupBlob
 	7,  // 8: troupe.v1.BackupReport.base_blob:type_name -> troupe.v1.BackupBlob
 	4,  // 9: troupe.v1.BackupReport.base_position:type_name -> troupe.v1.BacklogPosition
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	9,  // 10: troupe.v1.BackupEvent.undo:type_name -> troupe.v1.BackupUndo
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_backup_proto_init() }
@@ -859,7 +1009,7 @@ func file_troupe_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_backup_proto_rawDesc), len(file_troupe_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

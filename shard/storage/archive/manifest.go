@@ -110,6 +110,8 @@ type Event struct {
 	Text string `json:"text"`
 	// RestoreTo, if not zero, is the time of a restore point that precedes the event.
 	RestoreTo time.Time `json:"restore_to,omitzero"`
+	// Undo is nil unless the event can be reversed by itself.
+	Undo *Undo `json:"undo,omitempty"`
 }
 
 // EventKind is the kind of an Event. Readers must accept kinds that they do not know.
@@ -121,7 +123,7 @@ const (
 	LossEvent   EventKind = "loss"   // The cluster has lost data.
 	OwnerEvent  EventKind = "owner"  // A cluster has begun writing to the archive.
 	ImportEvent EventKind = "import" // See Manifest.Loading.
-	FlushEvent  EventKind = "flush"  // A client has flushed or swapped databases.
+	FlushEvent  EventKind = "flush"  // A client has flushed or swapped databases, or deleted libraries.
 )
 
 // HasBase reports whether the range has a base backup.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/gateway/node/suggest"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -182,7 +184,7 @@ func (r *importRun) printRange(h *restore.History) {
 }
 
 // printEvents prints the newest events since a time, oldest first. more says how to see those beyond the limit.
-func (r *importRun) printEvents(h *restore.History, since time.Time, limit int, more string) error {
+func (r *importRun) printEvents(h *restore.History, url string, since time.Time, limit int, more string) error {
 	var events restore.Events
 	if err := r.showSteps("Reading events", func(progressFunc) (err error) {
 		events, err = h.Events(r.ctx, since, limit)
@@ -199,15 +201,24 @@ func (r *importRun) printEvents(h *restore.History, since time.Time, limit int, 
 	for _, e := range events.List {
 		line := restore.FormatTime(e.Time) + "  " + e.Text + "."
 		switch {
-		case e.RestoreTo.IsZero():
-		case e.Kind == archive.FlushEvent:
-			line += " To undo it, restore --at " + restore.FormatTime(e.RestoreTo)
-		default:
-			line += " To go back before it, restore --at " + restore.FormatTime(e.RestoreTo)
+		case e.Undo != nil:
+			line += " " + restore.UndoCaption(e.Undo) + "\n  " + r.undoTarget(e.Undo).Undo(terminal.Program(), url, &e)
+		case !e.RestoreTo.IsZero():
+			line += " " + restore.SaveCaption + "\n  " + cli.WithProgramName(suggest.SavePoint(url, e.RestoreTo))
 		}
-		fmt.Fprintln(r.out, line) // Wrapping could separate the flag from its value.
+		fmt.Fprintln(r.out, line) // A wrapped command could not be pasted.
 	}
 	return nil
+}
+
+// undoTarget returns the node for the command of an undo. That is the node which the user has selected, or else the one
+// that has recorded the event.
+func (r *importRun) undoTarget(u *archive.Undo) suggest.Target {
+	target := cli.TargetOf(r.flags)
+	if r.node != nil || slices.ContainsFunc([]string{"host", "port", "socket"}, r.flags.Changed) {
+		return target
+	}
+	return target.At(u.Node)
 }
 
 func backupListCommand() *cobra.Command {
@@ -217,7 +228,9 @@ func backupListCommand() *cobra.Command {
 		Short: "Show the times that an archive can be restored to",
 		Long: "Shows the oldest and the newest restore point of a continuous backup, and the events between them: " +
 			"flushes, data losses, gaps and changes of the cluster that writes the archive. Exits with an error if " +
-			"nothing is restorable.\n\n" + archiveURLHelp,
+			"nothing is restorable.\n\nEach flush comes with the command that undoes it. That command names the " +
+			"node that has received the flush, unless you pass connection flags, which have no other effect.\n\n" +
+			archiveURLHelp,
 		Example: "  troupe backup list /mnt/backups",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -236,10 +249,11 @@ func backupListCommand() *cobra.Command {
 			r.printRange(h)
 			r.printf("The archive belongs to cluster %.64q (owner ID %s).", stats.Printable(h.Latest.Owner.Name),
 				h.Latest.OwnerID())
-			return printable(r.printEvents(h, time.Time{}, limit, "raise --events to see them"))
+			return printable(r.printEvents(h, args[0], time.Time{}, limit, "raise --events to see them"))
 		},
 	}
 	cmd.Flags().IntVar(&limit, "events", 100, "show at most this `number` of the newest events")
+	new(cli.NodeClient).AddFlags(cmd.Flags())
 	return cmd
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
@@ -105,6 +106,7 @@ func ImportCommand() *cobra.Command {
 
 // importRun holds the state of `troupe import`. The backup and restore commands also use it.
 type importRun struct {
+	flags           *pflag.FlagSet
 	ctx             context.Context
 	node            *cli.NodeClient
 	out             io.Writer
@@ -114,7 +116,10 @@ type importRun struct {
 }
 
 func newImportRun(c *cobra.Command, node *cli.NodeClient) *importRun {
-	return &importRun{ctx: c.Context(), node: node, out: c.OutOrStdout(), began: time.Now(), lastProgress: time.Now()}
+	return &importRun{
+		flags: c.Flags(), ctx: c.Context(), node: node, out: c.OutOrStdout(),
+		began: time.Now(), lastProgress: time.Now(),
+	}
 }
 
 // call sends TROUPE IMPORT with the given arguments.

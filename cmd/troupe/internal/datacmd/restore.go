@@ -173,7 +173,7 @@ func (r *restoreRun) choosePoint(url string) (h *restore.History, m *archive.Man
 		r.printRange(h)
 		since := h.Newest().Time.Add(-recentEventsPeriod)
 		more := fmt.Sprintf("run `troupe backup list %s` to see them", suggest.Quote(url))
-		if err := r.printEvents(h, since, maxRecentEvents, more); err != nil {
+		if err := r.printEvents(h, url, since, maxRecentEvents, more); err != nil {
 			return nil, nil, err
 		}
 		if err := requireTimeAcrossTakeover(h); err != nil {

@@ -4,7 +4,7 @@ import { html } from './html.js'
 import { view, getJSON } from './state.js'
 import { PrefillButton } from './command-line.js'
 import { Details, FilterInput, ScreenHeader, usePolling } from './components.js'
-import { formatDateTime, formatSeconds, quoteForShell } from './format.js'
+import { formatDateTime, formatSeconds } from './format.js'
 
 const FULL_ACCESS = 'This requires access to all keys and TROUPE STATS.'
 
@@ -17,11 +17,9 @@ const fetchInto = (result, path) => getJSON(path).then(
   error => { result.value = { error: error.cause == 403 ? FULL_ACCESS : error.message } })
 
 const dateTime = text => formatDateTime(Date.parse(text))
-const restoreCommand = time => `troupe restore ${quoteForShell(view.value.backup.url)} --at ${time} --to dump.rdb`
 
-// RestoreHint shows a command that only writes a file, so that pasting it cannot destroy anything.
-const RestoreHint = ({ time }) => view.value.backup && html`
-  <br/><span class="muted">To get the data from before it: <code>${restoreCommand(time)}</code></span>`
+const CommandHint = ({ caption, command }) => command && html`
+  <br/><span class="muted">${caption} <code>${command}</code></span>`
 
 function Archive({ backup }) {
   usePolling(10, () => fetchInto(archive, '/archive'))
@@ -42,7 +40,7 @@ function Archive({ backup }) {
               <tr>
                 <td class="muted">${dateTime(event.time)}</td>
                 <td class="wrap">
-                  ${event.text}${event.restore_to && html`<${RestoreHint} time=${event.restore_to}/>`}
+                  ${event.text}<${CommandHint} caption=${event.caption} command=${event.command}/>
                 </td>
               </tr>`)}
           </tbody>

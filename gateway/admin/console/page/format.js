@@ -47,8 +47,6 @@ export function formatTimeOrDate(at) {
 export const formatDateTime = at =>
   new Date(at).toLocaleDateString('en', { day: 'numeric', month: 'short', year: 'numeric' }) + ', ' + formatTime(at)
 
-export const quoteForShell = text => /^[\w:./@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
-
 // quoteArgument quotes a command argument in the syntax of redis-cli.
 export function quoteArgument(text) {
   if (/^[\w:.\-{}@/]+$/.test(text)) return text

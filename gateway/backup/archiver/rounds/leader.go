@@ -1,7 +1,6 @@
 package rounds
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,6 +33,10 @@ const (
 	// After a failure, the delay before the next attempt doubles from minRetryDelay to maxRetryDelay.
 	minRetryDelay = 200 * time.Millisecond
 	maxRetryDelay = 5 * time.Second
+	// While a client waits for a point, the delay is urgentRetryDelay for the first urgentPeriod of failures, because a
+	// move or a split fails rounds only briefly.
+	urgentRetryDelay = 20 * time.Millisecond
+	urgentPeriod     = time.Second
 	// failingAfter is how long rounds must have failed before that is announced. A failover takes less.
 	failingAfter = 5 * time.Second
 	probeTimeout = time.Second
@@ -43,6 +46,8 @@ const (
 	maxUploadTimeout = 512 * time.Second
 	// maxInlineBytes is the size up to which a node's sections go into the manifest, which saves a request.
 	maxInlineBytes = 64 << 10
+	// maxDemands limits the requests for a restore point that one round serves.
+	maxDemands = 4096
 	// maxPointAge keeps the arithmetic on the age of a point from overflowing.
 	maxPointAge = 100 * 365 * 24 * time.Hour
 )
@@ -68,9 +73,10 @@ type Leader struct {
 	due   time.Duration // when the next round starts
 	// hurried is set if a node has asked for a round since the last one began.
 	hurried bool
-	// demanded is the round ID from a pending request for a restore point, or 0 if there is none; see Hurry.
-	demanded uint64
-	interval time.Duration // the View.Interval of the last Tick
+	// demands holds the IDs of the requests for a restore point that no manifest has followed yet, oldest first. served
+	// holds those that the last round has satisfied. See Hurry.
+	demands, served []uint64
+	interval        time.Duration // the View.Interval of the last Tick
 
 	archiveID uint64
 	stale     bool              // The archive must be opened before the next round.
@@ -93,7 +99,7 @@ type Leader struct {
 // round is the state of the round in progress.
 type round struct {
 	id        uint64
-	demanded  bool // A node has requested this round; see Hurry.
+	demands   int  // the number of Leader.demands that preceded the round
 	checkOnly bool // The round is not due, and ends once the archive has been opened.
 	began     time.Duration
 	topology  *topology.Topology
@@ -116,22 +122,31 @@ func NewLeader(url string) *Leader {
 }
 
 // Hurry makes the next Tick start a round, unless rounds are failing. A nonzero id also requests a restore point: the
-// next round creates a manifest even if nothing has changed, and uses id as its ID so that the requester can recognize
-// that manifest.
-func (l *Leader) Hurry(id uint64) { l.hurried, l.demanded = true, cmp.Or(id, l.demanded) }
+// next round creates a manifest even if nothing has changed, and if that is a point, its announcement lists id. The
+// requester must repeat its request until then.
+func (l *Leader) Hurry(id uint64) {
+	if id == 0 {
+		l.hurried = true
+	} else if len(l.demands) < maxDemands && !slices.Contains(l.demands, id) {
+		l.hurried, l.demands = true, append(l.demands, id)
+	}
+}
+
+// Demanded reports whether a request for a restore point is pending.
+func (l *Leader) Demanded() bool { return len(l.demands) > 0 }
 
 // Tick starts a round if one is due.
 func (l *Leader) Tick(v View) Action {
 	// The round that is due was scheduled with the previous interval.
 	l.hurried, l.interval = l.hurried || v.Interval < l.interval, v.Interval
 	// A fenced cluster that asks for a point may have just taken the archive over.
-	due := v.Elapsed >= l.due || l.hurried && l.failure.err == nil && (!l.fenced(v) || l.demanded != 0)
+	due := v.Elapsed >= l.due || l.hurried && l.failure.err == nil && (!l.fenced(v) || l.Demanded())
 	checkDue := l.failure.err == nil && v.Elapsed-l.checkedAt >= ownerCheckInterval
 	if l.phase != idle || !due && !checkDue {
 		return nil
 	}
-	l.round = round{id: cmp.Or(l.demanded, v.Random|1), demanded: l.demanded != 0, checkOnly: !due, began: v.Elapsed}
-	l.hurried, l.demanded = false, 0
+	l.round = round{id: v.Random | 1, demands: len(l.demands), checkOnly: !due, began: v.Elapsed}
+	l.hurried, l.served = false, nil
 	if l.stale || checkDue || l.fenced(v) {
 		l.phase = opening
 		return Open{}
@@ -153,7 +168,7 @@ func (l *Leader) Opened(v View, archiveID uint64, latest *archive.Manifest, err 
 	l.archiveID, l.last, l.stale, l.checkedAt = archiveID, latest, false, v.Elapsed
 	switch {
 	case l.fenced(v):
-		l.failure = failure{}
+		l.failure, l.demands = failure{}, l.demands[l.round.demands:]
 		return l.announce(v, v.Elapsed+fencedInterval)
 	case l.round.checkOnly:
 		return l.announce(v, l.due)
@@ -208,6 +223,7 @@ func (l *Leader) Responded(v View, results []Result) Action {
 	if l.phase == announcing {
 		for _, r := range results {
 			l.events = append(l.events, r.Events[:min(len(r.Events), MaxEvents-len(l.events))]...)
+			l.hurried = l.hurried || len(r.Events) > 0
 		}
 		l.phase = idle
 		return nil
@@ -262,7 +278,7 @@ func (l *Leader) probed(v View, results []Result) Action {
 	changed := len(l.events) > 0 || slices.ContainsFunc(results, func(r Result) bool { return r.Changed })
 	upToDate := l.last != nil && l.last.Owner == v.Owner && l.last.Loading == v.Loading &&
 		l.round.began-l.lastSeen < idleInterval
-	if !changed && !l.round.demanded && upToDate && l.failure.err == nil {
+	if !changed && l.round.demands == 0 && upToDate && l.failure.err == nil {
 		l.phase, l.due = idle, l.round.began+v.Interval
 		return nil
 	}
@@ -283,8 +299,9 @@ func (l *Leader) Committed(v View, m *archive.Manifest, err error) Action {
 	}
 	l.last, l.lastSeen, l.checkedAt, l.failure, l.events = m, l.round.began, v.Elapsed, failure{}, nil
 	if m.IsPoint() {
-		l.pointAt = l.round.began
+		l.pointAt, l.served = l.round.began, l.demands[:l.round.demands]
 	}
+	l.demands = l.demands[l.round.demands:]
 	return l.announce(v, l.round.began+v.Interval)
 }
 
@@ -293,6 +310,10 @@ func (l *Leader) fail(v View, err error) Action {
 	l.failedRounds++
 	if l.failure.err == nil {
 		l.failure.since = l.round.began
+	}
+	if l.Demanded() && v.Elapsed-l.failure.since < urgentPeriod {
+		l.failure.err = err
+		return l.announce(v, v.Elapsed+urgentRetryDelay)
 	}
 	l.failure.err, l.failure.retryDelay = err, min(max(2*l.failure.retryDelay, minRetryDelay), maxRetryDelay)
 	// The cause may be that the archive has been replaced, which only opening it again can cure.
@@ -313,7 +334,7 @@ func (l *Leader) Failures() (rounds int, last error) { return l.failedRounds, l.
 func (l *Leader) Announcement(v View) (a Announcement) {
 	a.Owner = l.ownership(v)
 	if m := l.own(v); m != nil {
-		a.Manifest, a.Round = m.Number, m.Round
+		a.Manifest, a.Round, a.Demands = m.Number, m.Round, l.served
 		if m.LastPoint.Number >= m.OwnedSince {
 			a.Point, a.PointAge = m.LastPoint.Time, v.Elapsed-l.pointAt
 		}

@@ -46,6 +46,8 @@ type Announcement struct {
 	Point    time.Time
 	PointAge time.Duration
 	Owner    Ownership
+	// Demands holds the IDs of requests that preceded the round of Point; see Leader.Hurry.
+	Demands []uint64
 }
 
 // Ownership describes the owner of the archive, which may be this cluster.
