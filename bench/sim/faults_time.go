@@ -1,6 +1,12 @@
 package sim
 
-import "time"
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/troupedb/troupe/shard/storage/archive"
+)
 
 const (
 	// maxDrift is the largest error of a clock's rate. Two clocks then differ by less than the 25% that leases allow.
@@ -17,6 +23,21 @@ func skewClocks(c *cluster) {
 		offset, drift := c.between(-10*time.Second, 10*time.Second), (2*c.random.Float64()-1)*maxDrift
 		c.journal.event("set the clock of %s off by %v, with a drift of %.3f", m, offset, drift)
 		m.setClock(offset, drift)
+	}
+}
+
+// advanceEachClock sets one clock at a time ahead, and checks that no restore point lies in the future.
+func advanceEachClock(c *cluster) {
+	c.wrongClocks = true
+	for _, m := range c.shuffled() {
+		c.journal.event("set the clock of %s ahead", m)
+		m.setClock(10*time.Second, 0)
+		time.Sleep(3 * time.Second)
+		m.setClock(0, 0)
+		latest, _ := archive.New(&c.store.objects).Latest(context.Background()) // A store in memory does not fail.
+		if ahead := time.Until(latest.Time); ahead > time.Second {
+			c.journal.fail(fmt.Errorf("the newest manifest is %v in the future", ahead))
+		}
 	}
 }
 

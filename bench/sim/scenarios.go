@@ -154,6 +154,10 @@ var baseScenarios = []*Scenario{
 		faultCount: 1, faults: []fault{flushInEveryWay},
 	},
 	{
+		Name: "backups-wrong-clock", Nodes: []int{3}, ReplicationFactor: 2, backups: true, clients: 3, faultCount: 1,
+		faults: []fault{advanceEachClock},
+	},
+	{
 		Name: "backups-hung-node", Nodes: []int{3}, ReplicationFactor: 1, backups: true, clients: 3, faultCount: 1,
 		faults: []fault{hangDuringRounds},
 	},

@@ -155,6 +155,16 @@ func (c storeClient) List(ctx context.Context, dir string) ([]string, error) {
 	return read(ctx, c, func(ctx context.Context) ([]string, error) { return c.objects.List(ctx, dir) })
 }
 
+// Sizes implements objectstore.Store.
+func (c storeClient) Sizes(ctx context.Context, dir string) (map[string]int64, error) {
+	return read(ctx, c, func(ctx context.Context) (map[string]int64, error) { return c.objects.Sizes(ctx, dir) })
+}
+
+// Available implements objectstore.Store.
+func (c storeClient) Available(ctx context.Context) (int64, error) {
+	return read(ctx, c, c.objects.Available)
+}
+
 // Delete implements objectstore.Store.
 func (c storeClient) Delete(ctx context.Context, name string) error {
 	return c.request(ctx, func(ctx context.Context) error { return c.objects.Delete(ctx, name) })

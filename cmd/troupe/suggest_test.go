@@ -150,6 +150,7 @@ func TestSuggestedCommands(t *testing.T) {
 		"remove %s %s", "remove n2 "+flags, "%[4]s", flags, "--host HOST --port PORT", flags,
 		"--host %s --port %d", flags, "--slots %s", "--slots 0-1023",
 		"unset %s", "unset timeout", "SETTING", "timeout", "allow-writes", "allow-writes --yes",
+		"--before 2d", "--before 2d --yes",
 		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
 		"shrink N", "shrink 2", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
 		"--at %s --replace", "--at 0s --replace --yes",

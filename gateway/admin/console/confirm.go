@@ -86,6 +86,7 @@ var fixedQuestions = map[string]*question{
 		"the source's later writes. Unless this is a DRILL, the source refuses writes from then on.", "Promote"},
 	"troupe|backup|take-over": {"Take the archive from the other cluster?", "Its backups stop, and the newest " +
 		"restore point will have only the keys of this cluster.", "Take over"},
+	"troupe|backup|prune": {"Delete old restore points?", "They cannot be brought back.", "Delete them"},
 	"troupe|backup|allow-writes": {"Accept writes although the standby has been promoted?", "Both clusters then " +
 		"accept writes, and their data diverges.", "Allow writes"},
 }

@@ -72,6 +72,60 @@ func checkBackup(c *Cluster) *Finding {
 			" If the backlog fills up, some shards need a new base backup.")
 }
 
+// damageAlertPeriod is how long damage is reported after its repair, which usually takes only seconds.
+const damageAlertPeriod = time.Hour
+
+// checkBackupDamage reports missing or corrupt objects in the archive.
+func checkBackupDamage(c *Cluster) *Finding {
+	b := c.Backup()
+	if b == nil || b.Damage.Cause == "" {
+		return nil
+	}
+	cause := "In " + b.URL + ", " + b.Damage.Cause + ". "
+	advice := " Find out what changes the archive, such as a lifecycle rule. To see which points are affected, run " +
+		"`troupe backup verify " + suggest.Quote(b.URL) + "`."
+	switch repaired := b.Damage.Repaired; {
+	case repaired.IsZero():
+		return &Finding{Name: "backup_damaged", Level: Critical, Summary: "The newest restore point is damaged.",
+			Detail: cause + "The cluster is writing new base backups of the affected shards." + advice}
+	case time.UnixMilli(c.Now).Sub(repaired) < damageAlertPeriod:
+		return warning("backup_damaged", "Some earlier restore points are damaged.",
+			cause+"The points since "+repaired.Format(time.RFC3339Nano)+" do not need that object."+advice)
+	}
+	return nil
+}
+
+// backupSpaceWarning is the fraction of its capacity at which an archive is reported, while there is still room for the
+// base backups that pruning may need.
+const backupSpaceWarning = 0.7
+
+// checkBackupSpace reports an archive that has used most of its space, or will fill it within a day.
+func checkBackupSpace(c *Cluster) *Finding {
+	b := c.Backup()
+	if b == nil || b.Usage.Capacity == 0 {
+		return nil
+	}
+	u := b.Usage
+	if float64(u.Bytes) < backupSpaceWarning*float64(u.Capacity) && u.Bytes+u.DailyGrowth < u.Capacity {
+		return nil
+	}
+	return warning("backup_space", "The backup archive is running out of space.", DescribeUsage(u)+
+		" Backups stop when its volume is full. Enlarge that, or lower backup-retention. To delete old points now, "+
+		"see `troupe backup prune --help`.")
+}
+
+// DescribeUsage describes the space of an archive in one sentence.
+func DescribeUsage(u stats.BackupUsage) string {
+	text := "The archive holds " + FormatBytes(float64(u.Bytes))
+	if u.DailyGrowth > 0 {
+		text += " and grows by " + FormatBytes(float64(u.DailyGrowth)) + " a day"
+	}
+	if u.Capacity > 0 {
+		text += ", with " + FormatBytes(float64(u.Capacity-u.Bytes)) + " free"
+	}
+	return text + "."
+}
+
 // fencedFinding says how to resolve the ownership of an archive that belongs to another cluster.
 func fencedFinding(b *stats.Backup) *Finding {
 	o, takeOver := &b.Owner, "`troupe backup take-over "+b.Owner.ID+"`"

@@ -29,6 +29,12 @@ func TestBackupAlerts(t *testing.T) {
 			"is 45 s old. Later changes cannot be restored from /b: disk full."},
 		"base backup fails": {[3]*stats.Backup{first, first, failed}, "backup_behind",
 			"on for 45 s. The cluster's data cannot be restored from /b yet: " + waiting + ": denied (on c)."},
+		"damaged": {[3]*stats.Backup{1: {Damage: stats.BackupDamage{Cause: "object x is missing"}}}, "backup_damaged",
+			"object x is missing. The cluster is writing"},
+		"enough space": {[3]*stats.Backup{1: {Usage: stats.BackupUsage{Bytes: 60, Capacity: 100}}}, "healthy", ""},
+		"little space": {[3]*stats.Backup{1: {Usage: stats.BackupUsage{Bytes: 75, Capacity: 100}}}, "backup_space", ""},
+		"fast growth": {[3]*stats.Backup{1: {Usage: stats.BackupUsage{Bytes: 20, Capacity: 100, DailyGrowth: 90}}},
+			"backup_space", "a day"},
 		"fenced": {[3]*stats.Backup{fenced, fenced, fenced}, "backup_fenced",
 			"`troupe restore /b --at 1970-01-01T00:00:01.5Z --merge`, and then resume backups with " +
 				"`troupe backup take-over 0a1b2c3d`"},

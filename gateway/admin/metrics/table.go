@@ -124,6 +124,7 @@ var troupeMetrics = []metric{
 	{"troupe_backup_backlog", "backup_backlog_bytes", gauge, "Changes on this node that are not in the archive yet"},
 	{"troupe_backup_backlog_limit", "backup_backlog_limit_bytes", gauge,
 		"Size of the backup backlog at which this node discards changes"},
+	{"troupe_backup_archive_bytes", "backup_archive_bytes", gauge, "Size of the cluster's backup archive"},
 	{"troupe_backup_gaps", "backup_gaps_total", counter,
 		"Gaps in the archive that this node has recorded as the catalog leader"},
 	{"troupe_backup_failed_rounds", "backup_failed_rounds_total", counter,

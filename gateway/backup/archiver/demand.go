@@ -81,12 +81,16 @@ const hurryTimeout = 200 * time.Millisecond
 
 // hurryLeader asks the leader for a round; see rounds.Leader.Hurry.
 func (s *Service) hurryLeader(ctx context.Context, cluster Cluster, round uint64) {
+	s.tellLeader(ctx, cluster, rounds.Request{Step: rounds.Hurry, Round: round})
+}
+
+// tellLeader sends a request that has no response. It ignores errors, because its callers repeat their requests.
+func (s *Service) tellLeader(ctx context.Context, cluster Cluster, r rounds.Request) {
 	topo := cluster.Topology()
-	leader := topo.Member(topo.Leader)
 	if cluster.Leads() {
-		s.opts.System.Root.Send(s.started.Load().driver, hurry{round})
-	} else if leader != nil {
-		call := rounds.Call{To: leader, Request: rounds.Request{Step: rounds.Hurry, Round: round}}
+		_, _ = s.handle(ctx, &r)
+	} else if leader := topo.Member(topo.Leader); leader != nil {
+		call := rounds.Call{To: leader, Request: r}
 		s.broadcast(ctx, cluster, rounds.Broadcast{Calls: []rounds.Call{call}, Timeout: hurryTimeout})
 	}
 }

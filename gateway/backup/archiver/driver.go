@@ -13,7 +13,10 @@ import (
 type (
 	tick  struct{}
 	hurry struct{ round uint64 } // see rounds.Leader.Hurry
-	noted struct{ term *term }   // see notePromotion
+	prune struct {
+		url string
+		rounds.Pruning
+	}
 	// completion reports that an action has ended. deliver passes its result to the leader.
 	completion struct {
 		term    *term
@@ -37,8 +40,9 @@ type term struct {
 	initialized bool            // The archive is known to have existed.
 	ctx         context.Context // cancelled when the term ends
 	cancel      context.CancelFunc
-	superseding bool             // A goroutine is recording a standby's promotion in the catalog.
+	superseding task             // see notePromotion
 	condition   rounds.Condition // the last that was logged
+	upkeep
 }
 
 // Receive implements actor.Actor.
@@ -53,8 +57,11 @@ func (d *driver) Receive(ctx actor.Context) {
 			d.term.leader.Hurry(m.round)
 			d.tick()
 		}
-	case noted:
-		m.term.superseding = false
+	case prune:
+		if d.term != nil && d.term.url == m.url {
+			d.term.leader.Prune(m.Pruning)
+			d.term.measuring.due = 0
+		}
 	case completion:
 		if m.term == d.term {
 			d.step(m.deliver)
@@ -105,7 +112,7 @@ func (d *driver) endTerm() {
 func (d *driver) view() rounds.View {
 	settings := d.settings.Load()
 	return rounds.View{
-		Now: d.opts.Clock.Now(), Elapsed: d.opts.Clock.Elapsed(), Random: rand.Uint64(), Topology: d.cluster.Topology(),
+		Now: d.now(), Elapsed: d.opts.Clock.Elapsed(), Random: rand.Uint64(), Topology: d.cluster.Topology(),
 		Interval: settings.Interval, Retention: settings.Retention, State: d.opts.State,
 		Owner: d.owner(), Loading: d.opts.Loading(),
 	}
@@ -121,6 +128,7 @@ func (d *driver) step(event func(rounds.View) rounds.Action) {
 		d.opts.Logger.Debug("backup round failed", "error", err)
 	}
 	d.startExpiry(v)
+	d.startUpkeep(v)
 	d.notePromotion(v)
 	if action == nil {
 		return
@@ -154,6 +162,7 @@ func (d *driver) perform(t *term, action rounds.Action) func(rounds.View) rounds
 
 func (d *driver) openArchive(t *term) (id uint64, latest *archive.Manifest, err error) {
 	if t.archive == nil {
+		d.readClocks(t.ctx, d.cluster)
 		t.archive, err = d.open(t.url)
 		if err != nil {
 			return 0, nil, err
@@ -181,6 +190,8 @@ func (d *driver) commit(t *term, c rounds.Commit) (err error) {
 			d.counters.gaps.Add(1)
 			d.opts.Logger.Warn("backup history has a gap; there is no new restore point until base backups are written",
 				"detail", event.Text)
+		case archive.DamageEvent:
+			d.opts.Logger.Warn("backup archive has damaged objects", "url", t.url, "detail", event.Text)
 		case archive.OwnerEvent:
 			d.opts.Logger.Info("backup archive has a new owner", "url", t.url, "detail", event.Text)
 		}

@@ -95,10 +95,14 @@ func encodeRequest(r *rounds.Request) []byte {
 	m := &troupev1.BackupRequest{
 		Step: uint32(r.Step), Round: r.Round, Url: []byte(r.URL), ArchiveId: r.ArchiveID,
 		HoldLimitNanos: int64(r.HoldLimit), InlineLimit: uint32(r.InlineLimit),
+		PruneOldestNumber: r.Pruning.Oldest.Number, PruneOldestTime: encodeTime(r.Pruning.Oldest.Time),
+		PruneRenewThrough: r.Pruning.RenewThrough,
 		Announcement: &troupev1.BackupAnnouncement{
 			Condition: uint32(a.Condition), Reason: encodeText(a.Reason), Manifest: a.Manifest, Round: a.Round,
 			Point: encodeTime(a.Point), PointAgeNanos: int64(a.PointAge), Owner: encodeOwnership(&a.Owner),
-			Demands: a.Demands,
+			Demands:     a.Demands,
+			RepairCause: encodeText(a.Repair.Cause), RepairFinished: encodeTime(a.Repair.Finished),
+			UsageBytes: a.Usage.Bytes, UsageCapacity: a.Usage.Capacity, UsageDailyGrowth: a.Usage.DailyGrowth,
 		},
 	}
 	for _, p := range r.Shards {
@@ -117,17 +121,25 @@ func decodeRequest(payload []byte) (r rounds.Request, _ error) {
 		return r, err
 	}
 	a := m.GetAnnouncement()
-	if m.Step == 0 || m.Step > uint32(rounds.Hurry) || a.GetCondition() > uint32(rounds.Fenced) {
+	if m.Step == 0 || m.Step > uint32(rounds.ReadClock) || a.GetCondition() > uint32(rounds.Fenced) {
 		return r, errMalformed
 	}
 	r = rounds.Request{
 		Step: rounds.Step(m.Step), Round: m.Round, URL: string(m.Url), ArchiveID: m.ArchiveId,
 		HoldLimit: time.Duration(m.HoldLimitNanos), InlineLimit: int(m.InlineLimit),
+		Pruning: rounds.Pruning{
+			Oldest:       archive.Stamp{Number: m.PruneOldestNumber, Time: decodeTime(m.PruneOldestTime)},
+			RenewThrough: m.PruneRenewThrough,
+		},
 		Announcement: rounds.Announcement{
 			Condition: rounds.Condition(a.GetCondition()), Reason: string(a.GetReason()), Manifest: a.GetManifest(),
 			Round: a.GetRound(), Point: decodeTime(a.GetPoint()), PointAge: time.Duration(a.GetPointAgeNanos()),
 			Owner:   decodeOwnership(a.GetOwner()),
 			Demands: a.GetDemands(),
+			Repair:  archive.Repair{Cause: string(a.GetRepairCause()), Finished: decodeTime(a.GetRepairFinished())},
+			Usage: rounds.Usage{
+				Bytes: a.GetUsageBytes(), Capacity: a.GetUsageCapacity(), DailyGrowth: a.GetUsageDailyGrowth(),
+			},
 		},
 	}
 	for _, p := range m.Shards {
@@ -141,7 +153,9 @@ func decodeRequest(payload []byte) (r rounds.Request, _ error) {
 }
 
 func encodeResponse(r *rounds.Response) []byte {
-	m := &troupev1.BackupResponse{Changed: r.Changed, HoldExpired: r.HoldExpired, Inline: r.Inline}
+	m := &troupev1.BackupResponse{
+		Changed: r.Changed, Time: encodeTime(r.Time), HoldExpired: r.HoldExpired, Inline: r.Inline,
+	}
 	for _, s := range r.Shards {
 		m.Shards = append(m.Shards, &troupev1.BackupReport{
 			End: encodePosition(s.End), Continues: s.Continues,
@@ -168,7 +182,7 @@ func decodeResponse(payload []byte) (r rounds.Response, _ error) {
 	if len(m.Events) > rounds.MaxEvents {
 		return r, errMalformed
 	}
-	r = rounds.Response{Changed: m.Changed, HoldExpired: m.HoldExpired, Inline: m.Inline}
+	r = rounds.Response{Changed: m.Changed, Time: decodeTime(m.Time), HoldExpired: m.HoldExpired, Inline: m.Inline}
 	for _, s := range m.Shards {
 		r.Shards = append(r.Shards, rounds.Report{
 			End: decodePosition(s.End), Continues: s.Continues,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
 	"github.com/troupedb/troupe/gateway/node/stats"
@@ -37,7 +38,7 @@ func (s *Service) Owns(m *archive.Manifest) bool {
 // inspect returns an archive's ID, and its newest manifest or nil. If initialize is set, it also calls Archive.Init,
 // unless the archive belongs to another cluster, for which this cluster may only have read access.
 func (s *Service) inspect(ctx context.Context, a *archive.Archive, initialize bool) (uint64, *archive.Manifest, error) {
-	latest, err := a.Latest(ctx)
+	latest, err := a.Head(ctx)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -101,7 +102,8 @@ func (s *Service) claim(ctx context.Context, url string, c archive.Claim) (*arch
 	ctx, cancel := context.WithTimeoutCause(ctx, checkTimeout, errStoreTimeout)
 	defer cancel()
 	c.Owner = s.owner()
-	m, err := a.TakeOver(ctx, c, s.opts.Clock.Now())
+	s.readClocks(ctx, st.cluster)
+	m, err := a.TakeOver(ctx, c, s.now())
 	if err == nil {
 		s.opts.Logger.Info("this cluster now owns the backup archive", "url", url, "owner_id", m.OwnerID())
 		s.hurryLeader(ctx, st.cluster, rand.Uint64()|1)
@@ -117,20 +119,22 @@ func (s *Service) AllowWrites(ctx context.Context) error {
 	})
 }
 
+// supersedeRetryDelay is the time between attempts to record a promotion in the catalog.
+const supersedeRetryDelay = 200 * time.Millisecond
+
 // notePromotion makes the cluster refuse writes if the leader has found a promotion that the catalog does not know.
 func (d *driver) notePromotion(v rounds.View) {
 	t, at, r := d.term, d.term.leader.PromotedAt(v), d.opts.Upstream.Load()
-	if at.IsZero() || t.superseding || r.SupersededAt == at.UnixMilli() {
+	if at.IsZero() || r.SupersededAt == at.UnixMilli() {
 		return
 	}
 	// An operator who has made this cluster a standby has already decided what becomes of it.
 	r.SupersededAt, r.Superseded = at.UnixMilli(), !r.Upstream.IsStandby() && r.Promotion == upstreamstate.Promotion{}
-	t.superseding = true
-	d.spawn(func() {
+	d.repeat(v, &t.superseding, supersedeRetryDelay, func() func() {
 		if _, err := d.opts.Upstream.Swap(t.ctx, r); err == nil && r.Superseded {
 			d.opts.Logger.Error("a standby of this cluster has been promoted; client writes are refused", "url", t.url,
 				"promoted_at", at)
 		}
-		d.opts.System.Root.Send(d.started.Load().driver, noted{t}) // After an error, the next tick tries again.
+		return func() {}
 	})
 }

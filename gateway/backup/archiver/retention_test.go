@@ -62,6 +62,10 @@ func (w *weeks) round(after time.Duration) {
 	for shard := 1; shard < len(w.logs); shard++ {
 		w.logs[shard] = (&keyspace.Entry{Name: []byte("key")}).AppendInt(w.logs[shard], w.rand.Int64())
 	}
+	if _, m := w.leader.Owned(w.view); m != nil && w.rand.IntN(50) == 0 { // A repair renews a base backup out of turn.
+		base := m.Ranges[w.rand.IntN(len(m.Ranges))].Base.Blob
+		w.leader.Audited([]archive.Defect{{ObjectError: &archive.ObjectError{Name: "base"}, Blob: base}})
+	}
 	var probe rounds.Request
 	for action := w.leader.Tick(w.view); action != nil; {
 		switch a := action.(type) {

@@ -59,10 +59,11 @@ type Cluster interface {
 
 // Service is a node's part in continuous backup. It is safe for concurrent use.
 type Service struct {
-	opts      Options
-	settings  atomic.Pointer[config.Backup]
-	responder *responder
-	counters  counters
+	opts        Options
+	settings    atomic.Pointer[config.Backup]
+	responder   *responder
+	counters    counters
+	clockOrigin atomic.Pointer[time.Time] // see readClocks
 
 	ctx     context.Context // cancelled by Stop
 	cancel  context.CancelFunc
@@ -92,6 +93,9 @@ func New(o Options) *Service {
 func (s *Service) ApplySettings(settings config.Backup) {
 	if old := s.settings.Swap(&settings); old.URL != settings.URL {
 		s.responder.reset()
+		if st := s.started.Load(); st != nil { // This ends the leader's term, even if Tick does nothing from now on.
+			s.opts.System.Root.Send(st.driver, tick{})
+		}
 	}
 	s.opts.Shards.Memory.Backlogs.SetLimit(settings.BacklogBytes)
 }
@@ -169,6 +173,11 @@ func (s *Service) handle(ctx context.Context, r *rounds.Request) (rounds.Respons
 	switch {
 	case st == nil:
 		return rounds.Response{}, errNotRunning
+	case r.Step == rounds.ReadClock:
+		return rounds.Response{Time: s.opts.Clock.Now()}, nil
+	case r.Step == rounds.Prune:
+		s.opts.System.Root.Send(st.driver, prune{r.URL, r.Pruning})
+		return rounds.Response{}, nil
 	case r.Step == rounds.Hurry:
 		s.opts.System.Root.Send(st.driver, hurry{r.Round})
 		return rounds.Response{}, nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
 	"github.com/troupedb/troupe/gateway/node/stats"
+	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
@@ -22,6 +23,8 @@ type Status struct {
 	Point    time.Time
 	PointAge time.Duration
 	Owner    rounds.Ownership
+	Repair   archive.Repair
+	Usage    rounds.Usage
 	// Behind is set if PointAge exceeds backup-interval by more than behindAfter.
 	Behind bool
 	// BacklogBytes is the size of the node's backlogs, including those of its replicas.
@@ -52,7 +55,7 @@ func (s *Service) Status() Status {
 	}
 	r.mu.Unlock()
 	st.Condition, st.Reason, st.Point, st.PointAge = a.Condition, a.Reason, a.Point, a.PointAge+now-announcedAt
-	st.Owner = a.Owner
+	st.Owner, st.Repair, st.Usage = a.Owner, a.Repair, a.Usage
 	if a.Point.IsZero() {
 		st.PointAge = now - enabledAt
 	}
@@ -73,7 +76,8 @@ func (st Status) Report() *stats.Backup {
 	}
 	b := &stats.Backup{
 		URL: stats.Printable(st.URL), State: stats.BackupRunning, Reason: stats.Printable(st.Reason),
-		AgeMillis: st.PointAge.Milliseconds(),
+		AgeMillis: st.PointAge.Milliseconds(), Usage: stats.BackupUsage(st.Usage),
+		Damage: stats.BackupDamage{Cause: stats.Printable(st.Repair.Cause), Repaired: st.Repair.Finished},
 	}
 	if !st.Point.IsZero() {
 		b.Point = st.Point.UnixMilli()
@@ -89,6 +93,8 @@ func (st Status) Report() *stats.Backup {
 		b.State = stats.BackupFailing
 	case st.Point.IsZero():
 		b.State = stats.BackupStarting
+	case st.Repair.Pending():
+		b.State = stats.BackupDamaged
 	}
 	return b
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/storage/archive"
-	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
 const (
@@ -59,7 +58,6 @@ type job struct {
 
 	// open sets the following fields.
 	record  upstreamstate.Record // read before shards; only publish updates it afterwards
-	store   objectstore.Store
 	archive *archive.Archive
 	shards  *view
 
@@ -151,10 +149,11 @@ func (j *job) open(ctx context.Context) error {
 		j.cursor = nil
 	}
 	if j.archive == nil {
-		if j.store, err = j.node.OpenStore(j.record.Upstream.Archive); err != nil {
+		store, err := j.node.OpenStore(j.record.Upstream.Archive)
+		if err != nil {
 			return err
 		}
-		j.archive = archive.New(j.store)
+		j.archive = archive.New(store)
 	}
 	return nil
 }

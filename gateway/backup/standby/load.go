@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"time"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/archive"
-	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -156,7 +154,7 @@ func (j *job) download(ctx context.Context, m *archive.Manifest) (_ *download, e
 	if d.file, err = j.node.TempFile(); err != nil {
 		return nil, fmt.Errorf("cannot create a temporary file: %w", err)
 	}
-	d.Point, err = archive.New(retryingStore{j.store}).Download(ctx, m, archive.DownloadOptions{
+	d.Point, err = j.archive.WithRetries().Download(ctx, m, archive.DownloadOptions{
 		File: d.file, MemoryLimit: j.memoryLimit(),
 		Progress: func(stage archive.Stage, done, total int64) {
 			if stage == archive.ReadingObjects {
@@ -183,20 +181,6 @@ func (j *job) download(ctx context.Context, m *archive.Manifest) (_ *download, e
 // memoryLimit returns the memory in bytes that one of the source's shards may need on this node.
 func (j *job) memoryLimit() int64 {
 	return cmp.Or(j.node.Admission.Limits().MaxMemory, j.node.MemoryBytes/2)
-}
-
-// retryingStore repeats a read that fails, so that one failure among thousands of requests does not end a download.
-type retryingStore struct{ objectstore.Store }
-
-// Get implements objectstore.Store.
-func (s retryingStore) Get(ctx context.Context, name string) ([]byte, error) {
-	for delay := minRetryDelay; ; delay *= 2 {
-		object, err := s.Store.Get(ctx, name)
-		if err == nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, objectstore.ErrTooLarge) ||
-			delay > maxRetryDelay/2 || sleep(ctx, delay) != nil {
-			return object, err
-		}
-	}
 }
 
 // classify wraps an error in a damageError if the point itself has caused it.

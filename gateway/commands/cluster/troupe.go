@@ -34,8 +34,8 @@ func (h *handlers) troupeCommands() []session.Command {
 var troupeHelpLines = []string{
 	"ACKNOWLEDGE-LOSS <id>",
 	"    Acknowledges the data loss with this ID and all earlier ones, so that STATUS no longer reports them.",
-	"BACKUP TAKE-OVER <owner-id> | ALLOW-WRITES",
-	"    Takes the backup archive from its owner, or accepts writes although a standby has been promoted.",
+	"BACKUP TAKE-OVER <owner-id> | ALLOW-WRITES | PRUNE <unix-time-milliseconds>|ALL",
+	"    Takes the backup archive over, accepts writes after a standby's promotion, or deletes old restore points.",
 	"DIAGNOSE <node-number> <cpu-seconds>",
 	"    Returns a node's files for `troupe diagnose` as JSON. The number 0 means this node.",
 	"DRAIN <node> [<node> ...] [FORCE]",

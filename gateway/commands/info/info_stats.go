@@ -75,7 +75,7 @@ func writeBackup(w *infoReport) {
 		w.fields(
 			"troupe_backup_enabled", 1, "troupe_backup_state", b.State, "troupe_backup_point_time", b.Point/1000,
 			"troupe_backup_point_age_seconds", twoDecimals(st.PointAge.Seconds()),
-			"troupe_backup_backlog_limit", st.BacklogLimit,
+			"troupe_backup_backlog_limit", st.BacklogLimit, "troupe_backup_archive_bytes", st.Usage.Bytes,
 		)
 	}
 	w.fields(

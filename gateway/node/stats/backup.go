@@ -17,7 +17,23 @@ type Backup struct {
 	Point     int64 `json:"point"`
 	AgeMillis int64 `json:"age_ms"`
 	// Owner is zero until the archive has been read.
-	Owner BackupOwner `json:"owner,omitzero"`
+	Owner  BackupOwner  `json:"owner,omitzero"`
+	Usage  BackupUsage  `json:"usage,omitzero"`
+	Damage BackupDamage `json:"damage,omitzero"`
+}
+
+// BackupUsage is the space of the cluster's own archive in bytes. Each field is 0 if it is unknown.
+type BackupUsage struct {
+	Bytes       int64 `json:"bytes"`
+	Capacity    int64 `json:"capacity,omitzero"` // Bytes plus the free space of a directory's volume
+	DailyGrowth int64 `json:"daily_growth,omitzero"`
+}
+
+// BackupDamage is the last damage that the cluster has found in its archive.
+type BackupDamage struct {
+	Cause string `json:"cause"` // such as "object NAME is missing"
+	// Repaired is the time of the first later point that is intact, or zero if there is none yet.
+	Repaired time.Time `json:"repaired,omitzero"`
 }
 
 // BackupOwner describes the cluster that owns an archive. That is another cluster only if the state is BackupFenced.
@@ -44,5 +60,6 @@ const (
 	BackupRunning  BackupState = "running"
 	BackupFailing  BackupState = "failing" // The last attempts have failed, but no restore point is overdue yet.
 	BackupBehind   BackupState = "behind"  // A restore point is overdue.
+	BackupDamaged  BackupState = "damaged" // The newest point needs a missing or corrupt object.
 	BackupFenced   BackupState = "fenced"  // The archive belongs to another cluster.
 )

@@ -23,17 +23,20 @@ const (
 
 // BackupRequest is a rounds.Request.
 type BackupRequest struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Step           uint32                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
-	Round          uint64                 `protobuf:"varint,2,opt,name=round,proto3" json:"round,omitempty"`
-	Url            []byte                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
-	ArchiveId      uint64                 `protobuf:"varint,4,opt,name=archive_id,json=archiveId,proto3" json:"archive_id,omitempty"`
-	Announcement   *BackupAnnouncement    `protobuf:"bytes,5,opt,name=announcement,proto3" json:"announcement,omitempty"`
-	Shards         []*BackupPlan          `protobuf:"bytes,6,rep,name=shards,proto3" json:"shards,omitempty"`
-	HoldLimitNanos int64                  `protobuf:"varint,7,opt,name=hold_limit_nanos,json=holdLimitNanos,proto3" json:"hold_limit_nanos,omitempty"`
-	InlineLimit    uint32                 `protobuf:"varint,8,opt,name=inline_limit,json=inlineLimit,proto3" json:"inline_limit,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Step              uint32                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
+	Round             uint64                 `protobuf:"varint,2,opt,name=round,proto3" json:"round,omitempty"`
+	Url               []byte                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
+	ArchiveId         uint64                 `protobuf:"varint,4,opt,name=archive_id,json=archiveId,proto3" json:"archive_id,omitempty"`
+	Announcement      *BackupAnnouncement    `protobuf:"bytes,5,opt,name=announcement,proto3" json:"announcement,omitempty"`
+	Shards            []*BackupPlan          `protobuf:"bytes,6,rep,name=shards,proto3" json:"shards,omitempty"`
+	HoldLimitNanos    int64                  `protobuf:"varint,7,opt,name=hold_limit_nanos,json=holdLimitNanos,proto3" json:"hold_limit_nanos,omitempty"`
+	InlineLimit       uint32                 `protobuf:"varint,8,opt,name=inline_limit,json=inlineLimit,proto3" json:"inline_limit,omitempty"`
+	PruneOldestNumber uint64                 `protobuf:"varint,9,opt,name=prune_oldest_number,json=pruneOldestNumber,proto3" json:"prune_oldest_number,omitempty"`
+	PruneOldestTime   int64                  `protobuf:"varint,10,opt,name=prune_oldest_time,json=pruneOldestTime,proto3" json:"prune_oldest_time,omitempty"`
+	PruneRenewThrough uint64                 `protobuf:"varint,11,opt,name=prune_renew_through,json=pruneRenewThrough,proto3" json:"prune_renew_through,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *BackupRequest) Reset() {
@@ -122,19 +125,45 @@ func (x *BackupRequest) GetInlineLimit() uint32 {
 	return 0
 }
 
+func (x *BackupRequest) GetPruneOldestNumber() uint64 {
+	if x != nil {
+		return x.PruneOldestNumber
+	}
+	return 0
+}
+
+func (x *BackupRequest) GetPruneOldestTime() int64 {
+	if x != nil {
+		return x.PruneOldestTime
+	}
+	return 0
+}
+
+func (x *BackupRequest) GetPruneRenewThrough() uint64 {
+	if x != nil {
+		return x.PruneRenewThrough
+	}
+	return 0
+}
+
 // BackupAnnouncement is a rounds.Announcement.
 type BackupAnnouncement struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Condition     uint32                 `protobuf:"varint,1,opt,name=condition,proto3" json:"condition,omitempty"`
-	Reason        []byte                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	Manifest      uint64                 `protobuf:"varint,3,opt,name=manifest,proto3" json:"manifest,omitempty"`
-	Round         uint64                 `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"`
-	Point         int64                  `protobuf:"varint,5,opt,name=point,proto3" json:"point,omitempty"`
-	PointAgeNanos int64                  `protobuf:"varint,6,opt,name=point_age_nanos,json=pointAgeNanos,proto3" json:"point_age_nanos,omitempty"`
-	Owner         *BackupOwnership       `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
-	Demands       []uint64               `protobuf:"fixed64,15,rep,packed,name=demands,proto3" json:"demands,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Condition        uint32                 `protobuf:"varint,1,opt,name=condition,proto3" json:"condition,omitempty"`
+	Reason           []byte                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Manifest         uint64                 `protobuf:"varint,3,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Round            uint64                 `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"`
+	Point            int64                  `protobuf:"varint,5,opt,name=point,proto3" json:"point,omitempty"`
+	PointAgeNanos    int64                  `protobuf:"varint,6,opt,name=point_age_nanos,json=pointAgeNanos,proto3" json:"point_age_nanos,omitempty"`
+	Owner            *BackupOwnership       `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	RepairCause      []byte                 `protobuf:"bytes,8,opt,name=repair_cause,json=repairCause,proto3" json:"repair_cause,omitempty"`
+	RepairFinished   int64                  `protobuf:"varint,9,opt,name=repair_finished,json=repairFinished,proto3" json:"repair_finished,omitempty"`
+	UsageBytes       int64                  `protobuf:"varint,10,opt,name=usage_bytes,json=usageBytes,proto3" json:"usage_bytes,omitempty"`
+	UsageCapacity    int64                  `protobuf:"varint,11,opt,name=usage_capacity,json=usageCapacity,proto3" json:"usage_capacity,omitempty"`
+	UsageDailyGrowth int64                  `protobuf:"varint,12,opt,name=usage_daily_growth,json=usageDailyGrowth,proto3" json:"usage_daily_growth,omitempty"`
+	Demands          []uint64               `protobuf:"fixed64,13,rep,packed,name=demands,proto3" json:"demands,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *BackupAnnouncement) Reset() {
@@ -214,6 +243,41 @@ func (x *BackupAnnouncement) GetOwner() *BackupOwnership {
 		return x.Owner
 	}
 	return nil
+}
+
+func (x *BackupAnnouncement) GetRepairCause() []byte {
+	if x != nil {
+		return x.RepairCause
+	}
+	return nil
+}
+
+func (x *BackupAnnouncement) GetRepairFinished() int64 {
+	if x != nil {
+		return x.RepairFinished
+	}
+	return 0
+}
+
+func (x *BackupAnnouncement) GetUsageBytes() int64 {
+	if x != nil {
+		return x.UsageBytes
+	}
+	return 0
+}
+
+func (x *BackupAnnouncement) GetUsageCapacity() int64 {
+	if x != nil {
+		return x.UsageCapacity
+	}
+	return 0
+}
+
+func (x *BackupAnnouncement) GetUsageDailyGrowth() int64 {
+	if x != nil {
+		return x.UsageDailyGrowth
+	}
+	return 0
 }
 
 func (x *BackupAnnouncement) GetDemands() []uint64 {
@@ -426,6 +490,7 @@ func (x *BacklogPosition) GetChecksum() uint32 {
 type BackupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Changed       bool                   `protobuf:"varint,1,opt,name=changed,proto3" json:"changed,omitempty"`
+	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`
 	HoldExpired   bool                   `protobuf:"varint,3,opt,name=hold_expired,json=holdExpired,proto3" json:"hold_expired,omitempty"`
 	Shards        []*BackupReport        `protobuf:"bytes,4,rep,name=shards,proto3" json:"shards,omitempty"`
 	Inline        []byte                 `protobuf:"bytes,5,opt,name=inline,proto3" json:"inline,omitempty"`
@@ -469,6 +534,13 @@ func (x *BackupResponse) GetChanged() bool {
 		return x.Changed
 	}
 	return false
+}
+
+func (x *BackupResponse) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
 }
 
 func (x *BackupResponse) GetHoldExpired() bool {
@@ -875,7 +947,7 @@ var File_troupe_v1_backup_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x16troupe/v1/backup.proto\x12\ttroupe.v1\"\xa9\x02\n" +
+	"\x16troupe/v1/backup.proto\x12\ttroupe.v1\"\xb5\x03\n" +
 	"\rBackupRequest\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\rR\x04step\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x10\n" +
@@ -885,7 +957,11 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\fannouncement\x18\x05 \x01(\v2\x1d.troupe.v1.BackupAnnouncementR\fannouncement\x12-\n" +
 	"\x06shards\x18\x06 \x03(\v2\x15.troupe.v1.BackupPlanR\x06shards\x12(\n" +
 	"\x10hold_limit_nanos\x18\a \x01(\x03R\x0eholdLimitNanos\x12!\n" +
-	"\finline_limit\x18\b \x01(\rR\vinlineLimit\"\x86\x02\n" +
+	"\finline_limit\x18\b \x01(\rR\vinlineLimit\x12.\n" +
+	"\x13prune_oldest_number\x18\t \x01(\x04R\x11pruneOldestNumber\x12*\n" +
+	"\x11prune_oldest_time\x18\n" +
+	" \x01(\x03R\x0fpruneOldestTime\x12.\n" +
+	"\x13prune_renew_through\x18\v \x01(\x04R\x11pruneRenewThrough\"\xc8\x03\n" +
 	"\x12BackupAnnouncement\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\rR\tcondition\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\fR\x06reason\x12\x1a\n" +
@@ -893,8 +969,15 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\x05round\x18\x04 \x01(\x04R\x05round\x12\x14\n" +
 	"\x05point\x18\x05 \x01(\x03R\x05point\x12&\n" +
 	"\x0fpoint_age_nanos\x18\x06 \x01(\x03R\rpointAgeNanos\x120\n" +
-	"\x05owner\x18\a \x01(\v2\x1a.troupe.v1.BackupOwnershipR\x05owner\x12\x18\n" +
-	"\ademands\x18\x0f \x03(\x06R\ademands\"~\n" +
+	"\x05owner\x18\a \x01(\v2\x1a.troupe.v1.BackupOwnershipR\x05owner\x12!\n" +
+	"\frepair_cause\x18\b \x01(\fR\vrepairCause\x12'\n" +
+	"\x0frepair_finished\x18\t \x01(\x03R\x0erepairFinished\x12\x1f\n" +
+	"\vusage_bytes\x18\n" +
+	" \x01(\x03R\n" +
+	"usageBytes\x12%\n" +
+	"\x0eusage_capacity\x18\v \x01(\x03R\rusageCapacity\x12,\n" +
+	"\x12usage_daily_growth\x18\f \x01(\x03R\x10usageDailyGrowth\x12\x18\n" +
+	"\ademands\x18\r \x03(\x06R\ademands\"~\n" +
 	"\x0fBackupOwnership\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x14\n" +
@@ -909,9 +992,10 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\tbase_from\x18\x04 \x01(\x04R\bbaseFrom\"E\n" +
 	"\x0fBacklogPosition\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x1a\n" +
-	"\bchecksum\x18\x02 \x01(\aR\bchecksum\"\xc6\x01\n" +
+	"\bchecksum\x18\x02 \x01(\aR\bchecksum\"\xda\x01\n" +
 	"\x0eBackupResponse\x12\x18\n" +
-	"\achanged\x18\x01 \x01(\bR\achanged\x12!\n" +
+	"\achanged\x18\x01 \x01(\bR\achanged\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\x12!\n" +
 	"\fhold_expired\x18\x03 \x01(\bR\vholdExpired\x12/\n" +
 	"\x06shards\x18\x04 \x03(\v2\x17.troupe.v1.BackupReportR\x06shards\x12\x16\n" +
 	"\x06inline\x18\x05 \x01(\fR\x06inline\x12.\n" +

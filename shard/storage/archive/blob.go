@@ -30,6 +30,8 @@ const (
 )
 
 const (
+	baseDir, stateDir = string(BaseBlob) + "/", string(StateBlob) + "/"
+
 	partBytes = 16 << 20
 	// maxSize limits sizes and offsets, so that arithmetic on them cannot overflow.
 	maxSize = 1 << 56

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // LatestNumber returns the number of the newest manifest, or 0 if there is none.
@@ -43,6 +45,29 @@ func (a *Archive) Latest(ctx context.Context) (*Manifest, error) {
 		return nil, err
 	}
 	return a.Manifest(ctx, number)
+}
+
+// Head returns the manifest that a writer must continue, or nil if there is none. That is the newest manifest or, if it
+// is damaged, a substitute with its number, which follows the last intact one and has a gap in all slots.
+func (a *Archive) Head(ctx context.Context) (*Manifest, error) {
+	m, err := a.Latest(ctx)
+	damage, damaged := errors.AsType[*ObjectError](err)
+	if !damaged {
+		return m, err
+	}
+	newest := NumberOf(damage.Name)
+	for number := newest - 1; number > 0 && newest-number <= maxDamagedProbes; number-- {
+		switch intact, err := a.Manifest(ctx, number); {
+		case err == nil:
+			m = intact.Successor(intact.Time)
+			m.Number, m.LastLoss, m.Repair = newest, intact.LastLoss, Repair{Cause: damage.Error()}
+			m.Ranges = []Range{{Slots: slot.Count, Since: newest}}
+			return m, nil
+		case !errors.As(err, new(*ObjectError)):
+			return nil, err
+		}
+	}
+	return nil, damage
 }
 
 // ErrNoPoint means that the archive retains no restore point at or before the requested time.

@@ -35,6 +35,9 @@ type Manifest struct {
 	// LastPoint is the newest restore point up to this manifest. It is zero if there has been none.
 	LastPoint Stamp     `json:"last_point,omitzero"`
 	Retention Retention `json:"retention,omitzero"`
+	// ReadBack is when the owner last read all objects of its newest point, or began to write the archive.
+	ReadBack time.Time `json:"read_back,omitzero"`
+	Repair   Repair    `json:"repair,omitzero"`
 
 	State  StateRef `json:"state"`
 	Ranges []Range  `json:"ranges"` // cover all slots, in order
@@ -66,6 +69,16 @@ type Retention struct {
 	Advanced time.Time `json:"advanced"`
 }
 
+// Repair describes the last damage that the owner has found in its newest point.
+type Repair struct {
+	Cause string `json:"cause"` // the text of an ObjectError
+	// Finished is the time of the first point that does not need the damaged objects, or zero if there is none yet.
+	Finished time.Time `json:"finished,omitzero"`
+}
+
+// Pending reports whether the newest point is known to be damaged.
+func (r Repair) Pending() bool { return r.Cause != "" && r.Finished.IsZero() }
+
 // Range describes the slots of one shard.
 type Range struct {
 	First int `json:"first"`
@@ -85,6 +98,9 @@ type Range struct {
 	Base Base `json:"base,omitzero"`
 	// FirstChanges is a manifest that is no later than the first with changes after Base, or zero if there are none.
 	FirstChanges Stamp `json:"first_changes,omitzero"`
+	// RenewFrom, unless it is 0, asks for a base backup that begins after the manifest with that number, because
+	// earlier objects are damaged or are going to be pruned.
+	RenewFrom uint64 `json:"renew_from,omitzero"`
 }
 
 // Section locates the compressed changes of a range.
@@ -123,6 +139,7 @@ const (
 	LossEvent   EventKind = "loss"   // The cluster has lost data.
 	OwnerEvent  EventKind = "owner"  // A cluster has begun writing to the archive.
 	ImportEvent EventKind = "import" // See Manifest.Loading.
+	DamageEvent EventKind = "damage" // See Repair.
 	FlushEvent  EventKind = "flush"  // A client has flushed or swapped databases, or deleted libraries.
 )
 
@@ -134,12 +151,12 @@ func (r *Range) HasBase() bool { return r.Base != Base{} }
 func (m *Manifest) Successor(now time.Time) *Manifest {
 	now = now.UTC().Truncate(time.Millisecond)
 	if m == nil {
-		return &Manifest{Stamp: Stamp{1, now}, OwnedSince: 1}
+		return &Manifest{Stamp: Stamp{1, now}, OwnedSince: 1, ReadBack: now}
 	}
 	next := &Manifest{
 		Stamp: Stamp{m.Number + 1, now}, Interval: m.Interval, Owner: m.Owner, OwnedSince: m.OwnedSince,
 		Takeovers: m.Takeovers, LastPoint: m.LastPoint, Retention: m.Retention, State: m.State,
-		PreviousEvents: m.PreviousEvents,
+		PreviousEvents: m.PreviousEvents, ReadBack: m.ReadBack, Repair: m.Repair,
 	}
 	if !now.After(m.Time) {
 		next.Time = m.Time.Add(time.Millisecond)

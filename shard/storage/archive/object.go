@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/shard/storage/objectstore"
@@ -99,6 +100,23 @@ func (a *Archive) list(ctx context.Context, dir string) ([]string, error) {
 	return names, nil
 }
 
+// sizes returns the sizes of the objects in the given directories, by their full names.
+func (a *Archive) sizes(ctx context.Context, dirs ...string) (map[string]int64, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
+	defer cancel()
+	all := map[string]int64{}
+	for _, dir := range dirs {
+		sizes, err := a.store.Sizes(ctx, dir)
+		if err != nil {
+			return nil, fmt.Errorf("list objects: %w", err)
+		}
+		for name, size := range sizes { // iteration order does not matter
+			all[dir+name] = size
+		}
+	}
+	return all, nil
+}
+
 // idName is the name of the object that holds the archive's ID.
 const idName = "troupe-archive"
 
@@ -116,8 +134,8 @@ func (a *Archive) ID(ctx context.Context) (uint64, error) {
 
 var errMalformed = errors.New("it is malformed")
 
-// Init creates the archive if the store is empty, and returns its ID. It fails if the store has other contents, cannot
-// be written, or allows an object to be overwritten.
+// Init creates the archive if the store is empty or has only what is left of an archive, and returns its ID. It fails
+// if the store has other contents, cannot be written, or allows an object to be overwritten.
 func (a *Archive) Init(ctx context.Context) (id uint64, err error) {
 	if id, err = a.ID(ctx); errors.Is(err, fs.ErrNotExist) {
 		if err = a.createIfEmpty(ctx); err == nil {
@@ -142,7 +160,9 @@ func (a *Archive) createIfEmpty(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(names) > 0 && names[len(names)-1] != idName { // Another node may have just created the archive.
+	own := []string{idName, manifestDir + "/", string(ChangesBlob) + "/", baseDir, stateDir}
+	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(own, name) })
+	if len(names) > 0 {
 		return fmt.Errorf("the location is neither empty nor an archive: it contains %q but no %q; move its "+
 			"contents away, or choose another location", names[0], idName)
 	}

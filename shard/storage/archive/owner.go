@@ -90,7 +90,7 @@ func (e *OwnerError) Error() string {
 // nothing if the cluster is the owner already, so it can be repeated. If the claim names another owner than the archive
 // has, the error is an *OwnerError. After other errors, the outcome is unknown.
 func (a *Archive) TakeOver(ctx context.Context, c Claim, now time.Time) (*Manifest, error) {
-	previous, err := a.Latest(ctx)
+	previous, err := a.Head(ctx)
 	for {
 		switch {
 		case err != nil:

@@ -17,12 +17,15 @@ func (a *Archive) Prune(ctx context.Context, oldest *Manifest) (deleted int, _ e
 	if !oldest.IsPoint() {
 		return 0, ErrNoPoint
 	}
-	first := oldest.FirstNeeded()
-	obsolete := map[string]func(Blob) bool{
-		string(BaseBlob) + "/":  oldest.supersedesBase,
-		string(StateBlob) + "/": func(b Blob) bool { return b.Manifest <= oldest.Number && !oldest.State.Blob.is(b) },
+	first := oldest.Number
+	for i := range oldest.Ranges {
+		first = min(first, oldest.keptFrom(&oldest.Ranges[i]))
 	}
-	dirs := []string{string(BaseBlob) + "/", string(StateBlob) + "/"}
+	obsolete := map[string]func(Blob) bool{
+		baseDir:  oldest.supersedesBase,
+		stateDir: func(b Blob) bool { return b.Manifest <= oldest.Number && !oldest.State.Blob.is(b) },
+	}
+	dirs := []string{baseDir, stateDir}
 	for _, parent := range []string{string(ChangesBlob), manifestDir} {
 		indexes, err := a.listNumbers(ctx, parent+"/", "/")
 		if err != nil {
@@ -48,11 +51,16 @@ func (a *Archive) Prune(ctx context.Context, oldest *Manifest) (deleted int, _ e
 	return deleted, nil
 }
 
-// supersedesBase reports whether a base backup is of no use to the restore point m and to all later manifests. A later
-// manifest can adopt only a base backup that began after the range's first changes since its current one.
+// keptFrom returns the first manifest whose changes m or a later manifest may need for a range. A later manifest can
+// adopt only a base backup that began after that.
+func (m *Manifest) keptFrom(r *Range) uint64 {
+	return min(cmp.Or(r.FirstChanges.Number, m.Number), cmp.Or(r.RenewFrom, m.Number))
+}
+
+// supersedesBase reports whether a base backup is of no use to the restore point m and to all later manifests.
 func (m *Manifest) supersedesBase(b Blob) bool {
 	r := m.Covering(b.Slot, 1)
-	return r != nil && b.Manifest < cmp.Or(r.FirstChanges.Number, m.Number) &&
+	return r != nil && b.Manifest < m.keptFrom(r) &&
 		!slices.ContainsFunc(m.Ranges, func(r Range) bool { return r.Base.Blob.is(b) })
 }
 

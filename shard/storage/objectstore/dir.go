@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // dir is a Store in a directory, which several machines may share. Its file system must support hard links.
@@ -144,6 +146,32 @@ func (d *dir) List(ctx context.Context, name string) ([]string, error) {
 		slices.Sort(names)
 		return names, nil
 	})
+}
+
+// Sizes implements Store.
+func (d *dir) Sizes(ctx context.Context, name string) (map[string]int64, error) {
+	return Interruptibly(ctx, d.running, func() (map[string]int64, error) {
+		entries, err := os.ReadDir(d.path(name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		sizes := map[string]int64{}
+		for _, entry := range entries {
+			switch info, err := entry.Info(); {
+			case errors.Is(err, fs.ErrNotExist): // It has just been deleted.
+			case err != nil:
+				return nil, err
+			case !info.IsDir():
+				sizes[entry.Name()] = info.Size()
+			}
+		}
+		return sizes, nil
+	})
+}
+
+// Available implements Store.
+func (d *dir) Available(ctx context.Context) (int64, error) {
+	return Interruptibly(ctx, d.running, func() (int64, error) { return vfs.OS{}.Available(d.root), nil })
 }
 
 // isInternal reports whether an entry of the root is not part of the store. A directory that is named like tempDir

@@ -18,6 +18,10 @@ type Store interface {
 	// List returns the last parts of the names of the objects and directories in dir, in order. The names of
 	// directories end in a slash, as must dir unless it is "", the root. A directory that does not exist is empty.
 	List(ctx context.Context, dir string) ([]string, error)
+	// Sizes returns the size in bytes of each object in dir, by the last part of its name. It leaves out directories.
+	Sizes(ctx context.Context, dir string) (map[string]int64, error)
+	// Available returns the free space in bytes, or vfs.Unlimited if the store reports no limit.
+	Available(ctx context.Context) (int64, error)
 	// Delete removes an object, if it exists. A directory disappears with its last object, but callers must not rely
 	// on that, because some S3 servers remove empty directories in the background.
 	Delete(ctx context.Context, name string) error

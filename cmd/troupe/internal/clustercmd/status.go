@@ -117,6 +117,9 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 		point = "the archive has the restore points of another cluster"
 	}
 	fmt.Fprintf(w, "\nBackups to %s: %s; %s.\n", b.URL, b.State, point)
+	if b.Usage.Bytes > 0 {
+		fmt.Fprintf(w, "%s This cluster's owner ID is %s.\n", health.DescribeUsage(b.Usage), b.Owner.ID)
+	}
 	if b.Reason != "" && b.State != stats.BackupBehind && b.State != stats.BackupFenced { // An alert says it then.
 		fmt.Fprintf(w, "Reason: %s\n", b.Reason)
 	}

@@ -64,7 +64,8 @@ func BackupCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&b.forValkey, "valkey", false,
 		"write the file for Valkey 9.1, which has its own format for hash fields that expire")
 	node.AddFlags(cmd.Flags())
-	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupTakeOverCommand(), backupAllowWritesCommand())
+	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupTakeOverCommand(), backupAllowWritesCommand(),
+		backupPruneCommand())
 	return cmd
 }
 

@@ -5,7 +5,7 @@ import { CommandButton, PrefillButton, runAndShow } from './command-line.js'
 import { Charts } from './charts.js'
 import { isResponsive } from './cluster.js'
 import { EventRow, ProgressBar, Prose, StatusIcon, nodeURL, squareGrid } from './components.js'
-import { capitalize, formatSeconds, formatTimeOrDate, shortNames } from './format.js'
+import { capitalize, formatBytes, formatSeconds, formatTimeOrDate, shortNames } from './format.js'
 import { sumOf } from './lists.js'
 
 const MAX_DETAILED_NODES = 4 // In a larger cluster, each square of the shard map is a node.
@@ -96,11 +96,12 @@ const TaskSummary = ({ task }) => html`
 function BackupSummary({ backup }) {
   if (view.value.backup_unknown) return html`<p class="muted">The state of backups is unknown.</p>`
   if (!backup) return html`<p class="muted">Backups are off. Set <code>backup-url</code> to turn them on.</p>`
-  const { url, state, reason, point, age_ms } = backup
+  const { url, state, reason, point, age_ms, usage } = backup
   return html`
     <p class="backup-summary">
       <b class=${['starting', 'running'].includes(state) ? '' : 'text-warn'}>${capitalize(state)}.</b>
       ${point ? ` The newest restore point is ${formatSeconds(age_ms / 1000)} old.` : ' There is no restore point yet.'}
+      ${usage && ` The archive holds ${formatBytes(usage.bytes)}.`}
       <br/><span class="muted">${url}${reason && ': ' + reason}</span>
     </p>`
 }

@@ -14,7 +14,7 @@ import (
 
 // View is what a Leader knows about its node and cluster at the time of an event.
 type View struct {
-	Now      time.Time     // the wall clock, for the times in manifests
+	Now      time.Time     // the cluster's wall clock, for the times in manifests
 	Elapsed  time.Duration // a monotonic clock, for everything else
 	Random   uint64
 	Topology *topology.Topology
@@ -94,6 +94,7 @@ type Leader struct {
 	failure       failure
 	failedRounds  int
 	expiry        expiry
+	upkeep        upkeep
 }
 
 // round is the state of the round in progress.
@@ -164,6 +165,9 @@ func (l *Leader) Opened(v View, archiveID uint64, latest *archive.Manifest, err 
 		if l.last == nil || latest.LastPoint.Number != l.last.LastPoint.Number {
 			l.pointAt = v.Elapsed - min(max(v.Now.Sub(latest.LastPoint.Time), 0), maxPointAge)
 		}
+	}
+	if archiveID != l.archiveID {
+		l.upkeep = upkeep{}
 	}
 	l.archiveID, l.last, l.stale, l.checkedAt = archiveID, latest, false, v.Elapsed
 	switch {
@@ -275,11 +279,12 @@ func (l *Leader) firstError(results []Result) error {
 
 // probed continues a round, unless it would add nothing to the archive.
 func (l *Leader) probed(v View, results []Result) Action {
-	changed := len(l.events) > 0 || slices.ContainsFunc(results, func(r Result) bool { return r.Changed })
+	changed := len(l.events) > 0 || l.hasUpkeep() ||
+		slices.ContainsFunc(results, func(r Result) bool { return r.Changed })
 	upToDate := l.last != nil && l.last.Owner == v.Owner && l.last.Loading == v.Loading &&
 		l.round.began-l.lastSeen < idleInterval
 	if !changed && l.round.demands == 0 && upToDate && l.failure.err == nil {
-		l.phase, l.due = idle, l.round.began+v.Interval
+		l.phase, l.due = idle, l.nextRound(v)
 		return nil
 	}
 	l.round.state, l.round.loading = v.State(), v.Loading
@@ -298,11 +303,12 @@ func (l *Leader) Committed(v View, m *archive.Manifest, err error) Action {
 		return l.fail(v, err)
 	}
 	l.last, l.lastSeen, l.checkedAt, l.failure, l.events = m, l.round.began, v.Elapsed, failure{}, nil
+	l.dropAppliedUpkeep(m)
 	if m.IsPoint() {
 		l.pointAt, l.served = l.round.began, l.demands[:l.round.demands]
 	}
 	l.demands = l.demands[l.round.demands:]
-	return l.announce(v, l.round.began+v.Interval)
+	return l.announce(v, l.nextRound(v))
 }
 
 // fail ends a round that has created no manifest. The announcement also ends the holds that the round has left.
@@ -334,7 +340,7 @@ func (l *Leader) Failures() (rounds int, last error) { return l.failedRounds, l.
 func (l *Leader) Announcement(v View) (a Announcement) {
 	a.Owner = l.ownership(v)
 	if m := l.own(v); m != nil {
-		a.Manifest, a.Round, a.Demands = m.Number, m.Round, l.served
+		a.Manifest, a.Round, a.Demands, a.Repair, a.Usage = m.Number, m.Round, l.served, m.Repair, l.upkeep.usage
 		if m.LastPoint.Number >= m.OwnedSince {
 			a.Point, a.PointAge = m.LastPoint.Time, v.Elapsed-l.pointAt
 		}

@@ -44,6 +44,9 @@ func baseFrom(r *archive.Range, now time.Time) uint64 {
 	if !r.HasBase() {
 		return r.Since
 	}
+	if r.RenewFrom != 0 {
+		return r.RenewFrom
+	}
 	tooOld := r.FirstChanges.Number != 0 && now.Sub(r.FirstChanges.Time) >= maxChangesAge
 	if tooOld || r.End.Offset-r.Base.Position.Offset > max(minChangesBytes, r.Base.Length) {
 		return r.FirstChanges.Number
@@ -63,6 +66,7 @@ func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 	}
 	m.Events = append(m.Events, l.events...)
 	l.addRanges(v, m, results)
+	l.applyUpkeep(m)
 	m.Events = m.Events[:min(len(m.Events), maxManifestEvents)]
 	if m.IsPoint() {
 		m.LastPoint = m.Stamp
@@ -136,6 +140,8 @@ func (l *Leader) nextRange(v View, next archive.Stamp, plan Plan, report Report)
 	firstChanges := next
 	if plan.BaseFrom != 0 && report.Base.Blob.Manifest >= plan.BaseFrom {
 		r.Base, r.FirstChanges, firstChanges.Number = report.Base, archive.Stamp{}, report.Base.Blob.Manifest+1
+	} else {
+		r.RenewFrom = previous.RenewFrom
 	}
 	if r.HasBase() && r.FirstChanges.Number == 0 && r.End != r.Base.Position {
 		r.FirstChanges = firstChanges

@@ -16,8 +16,10 @@ const (
 	Probe Step = iota + 1
 	Hold
 	Upload
-	Check // verifies that the recipient can read the archive, before backup-url is set
-	Hurry // asks the leader for a round, because the sender's backlogs are half full or it needs a point
+	Check     // verifies that the recipient can read the archive, before backup-url is set
+	Hurry     // asks the leader for a round, because the sender's backlogs are half full or it needs a point
+	Prune     // passes a Pruning to the leader
+	ReadClock // asks a voter for its time
 )
 
 // Request is a message to a node.
@@ -33,6 +35,23 @@ type Request struct {
 	Shards       []Plan
 	HoldLimit    time.Duration // in a hold, the time after which the recipient ends it by itself
 	InlineLimit  int           // in an upload, the size up to which the sections are returned instead of stored
+	Pruning      Pruning
+}
+
+// Pruning is an operator's request to give up history before it expires. Either field may be zero.
+type Pruning struct {
+	Oldest archive.Stamp // the point that becomes the oldest
+	// RenewThrough asks for new base backups of the ranges that need a manifest with this number or a lower one.
+	RenewThrough uint64
+}
+
+// Usage describes the space of an archive. It is zero until the archive has been measured.
+type Usage struct {
+	Bytes int64
+	// Capacity is Bytes plus the store's free space, or 0 if the store reports no limit.
+	Capacity int64
+	// DailyGrowth is the recent change of Bytes, extrapolated to a day. It is 0 if that is unknown or negative.
+	DailyGrowth int64
 }
 
 // Announcement is what the leader tells all nodes about the archive.
@@ -48,6 +67,9 @@ type Announcement struct {
 	Owner    Ownership
 	// Demands holds the IDs of requests that preceded the round of Point; see Leader.Hurry.
 	Demands []uint64
+	// Repair and Usage are zero unless the cluster owns the archive.
+	Repair archive.Repair
+	Usage  Usage
 }
 
 // Ownership describes the owner of the archive, which may be this cluster.
@@ -86,6 +108,7 @@ type Plan struct {
 type Response struct {
 	// In a probe, Changed means that the node has something to add to the archive.
 	Changed bool
+	Time    time.Time // the response to ReadClock
 	// Events is set in an upload or, by a node without shards, in a probe that only announces.
 	Events []archive.Event
 

@@ -33,8 +33,8 @@ type expiry struct {
 	from, next archive.Retention
 }
 
-// DueExpiry returns an Expire if one is due, and nil otherwise. Nothing expires while backups fail or a data loss is
-// unacknowledged, because the old points may then be the only good ones.
+// DueExpiry returns an Expire if one is due, and nil otherwise. Nothing expires while backups fail, the newest point is
+// damaged or a data loss is unacknowledged, because the old points may then be the only good ones.
 func (l *Leader) DueExpiry(v View) *Expire {
 	m, e := l.own(v), &l.expiry
 	if m == nil {
@@ -44,7 +44,7 @@ func (l *Leader) DueExpiry(v View) *Expire {
 	if !m.Retention.Advanced.Equal(e.published) {
 		e.published, e.notBefore = m.Retention.Advanced, v.Elapsed+expiryInterval
 	}
-	if !m.IsPoint() || m.Round != l.round.id || len(v.Topology.Losses) > 0 ||
+	if !m.IsPoint() || m.Round != l.round.id || len(v.Topology.Losses) > 0 || m.Repair.Pending() ||
 		e.running != nil || e.next != (archive.Retention{}) || v.Elapsed < e.notBefore ||
 		m.Time.Sub(m.Retention.Oldest.Time) < v.Retention {
 		return nil

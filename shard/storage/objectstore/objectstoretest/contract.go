@@ -66,6 +66,9 @@ func checkDirectories(t *testing.T, s objectstore.Store) {
 	expect("p/", "1/", "2/", "z")
 	expect("p/1/", "a", "b")
 	expect("missing/")
+	if sizes, err := s.Sizes(ctx, "p/"); err != nil || len(sizes) != 1 || sizes["z"] != int64(len("p/z")) {
+		t.Errorf("Sizes = %v, %v", sizes, err)
+	}
 	for _, name := range names {
 		must(t, s.Delete(ctx, name))
 	}

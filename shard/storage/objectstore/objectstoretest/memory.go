@@ -8,14 +8,17 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/troupedb/troupe/shard/storage/objectstore"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Memory is an objectstore.Store in memory. The zero value is empty.
 type Memory struct {
-	mu      sync.Mutex
-	objects map[string][]byte
+	mu       sync.Mutex
+	objects  map[string][]byte
+	capacity int64 // in bytes; 0 means unlimited
 }
 
 // Create implements objectstore.Store.
@@ -27,6 +30,9 @@ func (m *Memory) Create(ctx context.Context, name string, data []byte) error {
 	}
 	if _, exists := m.objects[name]; exists {
 		return fs.ErrExist
+	}
+	if int64(len(data)) > m.available() {
+		return syscall.ENOSPC
 	}
 	if m.objects == nil {
 		m.objects = map[string][]byte{}
@@ -57,6 +63,44 @@ func (m *Memory) List(ctx context.Context, dir string) (names []string, _ error)
 		}
 	}
 	return slices.Compact(names), context.Cause(ctx)
+}
+
+// Sizes implements objectstore.Store.
+func (m *Memory) Sizes(ctx context.Context, dir string) (map[string]int64, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	sizes := map[string]int64{}
+	for name, data := range m.objects {
+		if rest, inside := strings.CutPrefix(name, dir); inside && !strings.Contains(rest, "/") {
+			sizes[rest] = int64(len(data))
+		}
+	}
+	return sizes, context.Cause(ctx)
+}
+
+// Available implements objectstore.Store.
+func (m *Memory) Available(ctx context.Context) (int64, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.available(), context.Cause(ctx)
+}
+
+func (m *Memory) available() int64 {
+	if m.capacity == 0 {
+		return vfs.Unlimited
+	}
+	free := m.capacity
+	for _, data := range m.objects {
+		free -= int64(len(data))
+	}
+	return max(free, 0)
+}
+
+// SetCapacity limits the total size of the objects, in bytes.
+func (m *Memory) SetCapacity(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.capacity = bytes
 }
 
 // Delete implements objectstore.Store.

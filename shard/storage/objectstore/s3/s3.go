@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // bucket is an objectstore.Store in a bucket of Amazon S3 or of a compatible server, which must support conditional
@@ -136,22 +138,39 @@ func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 
 // List implements objectstore.Store.
 func (b *bucket) List(ctx context.Context, dir string) ([]string, error) {
+	sizes, err := b.list(ctx, dir)
+	return slices.Sorted(maps.Keys(sizes)), err
+}
+
+// Sizes implements objectstore.Store.
+func (b *bucket) Sizes(ctx context.Context, dir string) (map[string]int64, error) {
+	sizes, err := b.list(ctx, dir)
+	maps.DeleteFunc(sizes, func(name string, _ int64) bool { return strings.HasSuffix(name, "/") })
+	return sizes, err
+}
+
+// list returns the objects in dir with their sizes, and its directories.
+func (b *bucket) list(ctx context.Context, dir string) (map[string]int64, error) {
 	options := minio.ListObjectsOptions{Prefix: b.prefix + dir, FetchOwner: new(false)}
-	return request(ctx, b, func(client *minio.Core) (names []string, _ error) {
+	return request(ctx, b, func(client *minio.Core) (map[string]int64, error) {
+		sizes, listed := map[string]int64{}, 0
 		for object := range client.ListObjectsIter(ctx, b.name, options) {
 			switch name := strings.TrimPrefix(object.Key, options.Prefix); {
 			case object.Err != nil:
 				return nil, object.Err
-			case len(names) == maxListed:
+			case listed == maxListed:
 				return nil, errTooManyNames
 			case name != "": // Web consoles represent a directory as an empty object with its name.
-				names = append(names, name)
+				sizes[name] = object.Size
+				listed++
 			}
 		}
-		slices.Sort(names)
-		return slices.Compact(names), nil
+		return sizes, nil
 	})
 }
+
+// Available implements objectstore.Store. The S3 protocol has no way to ask for a quota.
+func (b *bucket) Available(context.Context) (int64, error) { return vfs.Unlimited, nil }
 
 // Delete implements objectstore.Store.
 func (b *bucket) Delete(ctx context.Context, name string) error {
