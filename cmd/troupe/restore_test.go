@@ -55,7 +55,7 @@ func (n *testNode) awaitPoint(dir string) string {
 	store, err := server.OpenStore(dir)
 	for began := time.Now(); err == nil && time.Since(began) < testTimeout; time.Sleep(10 * time.Millisecond) {
 		// An idle node takes points less often.
-		n.expect("1", "EVAL", "redis.call('SET', KEYS[1], 1) return redis.call('DEL', KEYS[1])", "1", "busy")
+		n.expect("1", "EVAL", "redis.call('SET', KEYS[1], 1) return redis.call('DEL', KEYS[1])", "1", "{b}busy")
 		if h, err := restore.Open(n.t.Context(), store); err == nil && h.Newest().Time.After(began) {
 			return restore.FormatTime(h.Newest().Time)
 		}

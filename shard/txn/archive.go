@@ -69,3 +69,13 @@ func (t *Tables) TakeCommitted(committed func(ID) bool, applyChanges func([]byte
 	}
 	return nil
 }
+
+// HasUndecided reports whether a prepared transaction has changes and does not satisfy committed.
+func (t *Tables) HasUndecided(committed func(ID) bool) bool {
+	for _, entry := range t.prepared.entries {
+		if len(entry.changes) > 0 && !committed(entry.id) {
+			return true
+		}
+	}
+	return false
+}

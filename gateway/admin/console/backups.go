@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -102,12 +103,15 @@ func (c *Console) readArchive(ctx context.Context) (*archiveView, error) {
 	for i := range events.List {
 		v.Events = append(v.Events, c.viewOfEvent(&events.List[i]))
 	}
+	checkErr := h.CheckNewestBases(ctx)
 	if h.Incomplete != nil {
-		v.Damage = h.Incomplete.Error()
+		v.Damage, checkErr = h.Incomplete.Error(), nil
+	} else if damage, damaged := errors.AsType[*restore.DamageError](checkErr); damaged {
+		v.Damage, checkErr = "The newest point cannot be restored, because "+damage.Error(), nil
 	} else if len(h.Damaged) > 0 {
 		v.Damage = restore.Printable(h.Damaged[0].Error())
 	} else if events.Damaged != nil {
 		v.Damage = restore.Printable(events.Damaged.Error())
 	}
-	return v, err
+	return v, cmp.Or(err, checkErr)
 }

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -21,6 +22,12 @@ type Options struct {
 	MemoryLimit int64
 	// Selection limits what is written. Slots are those that the keys had at the point.
 	Selection Selection
+	// Salvage leaves out what is damaged, instead of failing; see Contents.Losses.
+	Salvage bool
+	// NeedsState means that the caller uses Contents.State, even if no function library is selected.
+	NeedsState bool
+	// Unmarked keeps a file that lacks some slots from being marked as a partial snapshot, which cannot be imported.
+	Unmarked bool
 	// Progress, if not nil, is called by one goroutine at a time. step is a phrase such as "Reading manifests".
 	Progress func(step string, done, total int64)
 }
@@ -39,8 +46,9 @@ var downloadSteps = map[archive.Stage]string{
 
 // Contents describes what a restore point holds.
 type Contents struct {
-	Keys  int64 // includes the keys that have expired since
-	State *archive.State
+	Keys   int64          // includes the keys that have expired since
+	State  *archive.State // empty if it is damaged
+	Losses Losses
 	// KeyPatterns determined the slots of the keys.
 	KeyPatterns *topology.KeyPatterns
 }
@@ -68,21 +76,28 @@ func (h *History) writeRDB(ctx context.Context, m *archive.Manifest, out File, o
 	}
 	defer temp.Close()
 	point, err := h.archive.Download(ctx, m, archive.DownloadOptions{
-		File: temp, MemoryLimit: opts.MemoryLimit,
+		File: temp, MemoryLimit: opts.MemoryLimit, TolerateDamage: opts.Salvage || !opts.Selection.IsAll(),
 		Progress: func(stage archive.Stage, done, total int64) { opts.progress(downloadSteps[stage], done, total) },
 	})
 	if err != nil {
 		return Contents{}, err
 	}
+	contents, selection := Contents{State: cmp.Or(point.State, &archive.State{})}, opts.Selection
+	contents.Losses, err = h.assess(ctx, point, &opts)
+	if err != nil {
+		return Contents{}, err
+	}
 	w := dump.NewWriter(out, version.Redis, true, m.Time)
 	var libraries []string
-	for _, code := range point.State.Functions {
+	for _, code := range contents.State.Functions {
 		libraries = append(libraries, string(code))
 	}
-	contents, selection := Contents{State: point.State}, &opts.Selection
 	w.Include = func(db int, key []byte) bool { return selection.HasKey(db, key, contents.KeyPatterns) }
-	w.WriteSlots(selection.Slots)
-	w.WriteLibraries(selection.SelectLibraries(libraries))
+	selection.Slots = contents.Losses.remaining(selection.Slots)
+	if !opts.Unmarked {
+		w.WriteSlots(selection.Slots)
+	}
+	w.WriteLibraries(opts.Selection.SelectLibraries(libraries))
 	for i := range m.Ranges {
 		if selection.slotsOf(&m.Ranges[i]).Len() == 0 {
 			continue

@@ -29,6 +29,8 @@ type DownloadOptions struct {
 	// MemoryLimit is in bytes, and applies separately to the keys of one range, to the operations that are being read,
 	// and to what the Point keeps about all ranges. Zero means no limit.
 	MemoryLimit int64
+	// TolerateDamage records missing and corrupt objects in Point.Damage, instead of failing.
+	TolerateDamage bool
 	// Progress, if not nil, is called after each piece of work, by one goroutine at a time.
 	Progress func(stage Stage, done, total int64)
 }
@@ -58,6 +60,9 @@ func (a *Archive) Download(ctx context.Context, m *Manifest, opts DownloadOption
 	p := &Point{
 		Manifest: m, file: opts.File, memoryLimit: cmp.Or(opts.MemoryLimit, math.MaxInt64),
 		sections: make([][]storedSection, len(m.Ranges)), parts: map[blobPart]int64{},
+	}
+	if opts.TolerateDamage {
+		p.Damage = &PointDamage{Ranges: make([]*ObjectError, len(m.Ranges)), objects: map[string]*ObjectError{}}
 	}
 	d := &download{Point: p, archive: a, progress: opts.Progress, blobs: map[Blob]struct{}{}}
 	for _, step := range []func(context.Context) error{d.readState, d.readManifests, d.readBlobs, d.checkRanges} {
@@ -114,6 +119,9 @@ func (d *download) append(b []byte) (offset int64, _ error) {
 
 func (d *download) readState(ctx context.Context) (err error) {
 	d.State, err = d.archive.State(ctx, d.Manifest)
+	if damage := d.tolerable(err); damage != nil {
+		d.Damage.State, err = damage, nil
+	}
 	return err
 }
 
@@ -136,7 +144,7 @@ func (d *download) readManifests(ctx context.Context) error {
 			m := d.Manifest
 			if number < last {
 				if m, err = d.archive.Manifest(groupCtx, number); err != nil {
-					return err
+					return d.skipObject(err)
 				}
 			}
 			d.mu.Lock()
@@ -231,7 +239,7 @@ func (d *download) copyBlobs(ctx context.Context) error {
 func (d *download) readPart(ctx context.Context, part blobPart, total int64) error {
 	payload, err := d.archive.getPart(ctx, part.blob, part.index)
 	if err != nil {
-		return err
+		return d.skipObject(err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -258,7 +266,7 @@ func (d *download) checkRanges(ctx context.Context) error {
 	}
 	err := group.Wait()
 	for i := 0; i < len(d.readers) && err == nil; i++ {
-		if d.readers[i] == nil {
+		if d.readers[i] == nil && (d.Damage == nil || d.Damage.Ranges[i] == nil) {
 			err = d.checkRange(ctx, i, d.memoryLimit)
 		}
 	}
@@ -267,6 +275,10 @@ func (d *download) checkRanges(ctx context.Context) error {
 
 func (d *download) checkRange(ctx context.Context, index int, memoryLimit int64) error {
 	reader, err := d.readHistory(ctx, index, memoryLimit, func([]byte) error { return nil })
+	if damage := d.tolerable(err); damage != nil {
+		d.Damage.Ranges[index] = d.Damage.causeOf(damage, &d.Manifest.Ranges[index])
+		return nil
+	}
 	if err != nil {
 		return err
 	}

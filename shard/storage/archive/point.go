@@ -14,13 +14,15 @@ import (
 // Point is a restore point that has been downloaded. It is safe for concurrent use.
 type Point struct {
 	Manifest *Manifest
-	State    *State
+	State    *State // nil if it is damaged
+	// Damage is nil without DownloadOptions.TolerateDamage.
+	Damage *PointDamage
 
 	file        File
 	memoryLimit int64
 	sections    [][]storedSection  // by range, those after its base backup, in order
 	parts       map[blobPart]int64 // the offset of each object in the file
-	readers     []*RangeReader     // by range, each at the point and not settled
+	readers     []*RangeReader     // by range, each at the point and not settled; nil if damaged
 }
 
 // Rebuild returns the keys of the range with the given index, which the caller must close. The keyspace's time is 0, so
@@ -102,6 +104,9 @@ func blame(ctx context.Context, name string, err error) error {
 	if errors.Is(err, ErrMemoryLimit) {
 		return fmt.Errorf("%w to read object %s", err, name)
 	}
+	if damage, named := errors.AsType[*ObjectError](err); named {
+		return damage
+	}
 	return &ObjectError{name, err}
 }
 
@@ -159,7 +164,11 @@ func (r *sectionReader) Read(b []byte) (int, error) {
 	}
 	offset, n := s.Offset, min(int64(len(b)), s.Size)
 	if s.Blob != (Blob{}) {
-		offset = r.point.parts[blobPart{s.Blob, s.Offset / partBytes}] + s.Offset%partBytes
+		start, found := r.point.parts[blobPart{s.Blob, s.Offset / partBytes}]
+		if !found {
+			return 0, r.point.Damage.objects[s.Blob.partName(s.Offset/partBytes)]
+		}
+		offset = start + s.Offset%partBytes
 		n = min(n, partBytes-s.Offset%partBytes)
 	}
 	if read, err := r.point.file.ReadAt(b[:n], offset); int64(read) < n {

@@ -180,10 +180,14 @@ func (r *RangeReader) filterAll(ops []byte, level nesting, emit Emit) error {
 // is held while a manifest's positions are taken. A decision before that instant therefore follows every prepare, and
 // is not forgotten until every participant has applied the transaction.
 func (r *RangeReader) Settle(all []*RangeReader, emit Emit) error {
-	committed := func(id txn.ID) bool {
-		return slices.ContainsFunc(all, func(home *RangeReader) bool { return home.tables.HasDecision(id) })
-	}
-	return r.tables.TakeCommitted(committed, func(changes []byte) error {
+	return r.tables.TakeCommitted(decidedIn(all), func(changes []byte) error {
 		return r.filterAll(changes, inPrepared, emit)
 	})
+}
+
+// decidedIn returns a function that reports whether any reader has a transaction's decision. Readers may be nil.
+func decidedIn(all []*RangeReader) func(txn.ID) bool {
+	return func(id txn.ID) bool {
+		return slices.ContainsFunc(all, func(r *RangeReader) bool { return r != nil && r.tables.HasDecision(id) })
+	}
 }

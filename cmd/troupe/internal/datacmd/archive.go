@@ -157,14 +157,16 @@ func printable(err error) error {
 // maxClockDifference is how far a restore point may lie in the future without a warning.
 const maxClockDifference = time.Minute
 
-// printRange says which times an archive can be restored to.
-func (r *importRun) printRange(h *restore.History) {
+// printRange says which times an archive has points for, without claiming that they are intact.
+func (r *importRun) printRange(h *restore.History) { r.printRangeAs("The archive has points", h) }
+
+func (r *importRun) printRangeAs(claim string, h *restore.History) {
 	if h.Incomplete != nil {
 		r.printf("WARNING: %s.", h.Incomplete)
 		return
 	}
 	age := time.Since(h.Newest().Time)
-	r.printf("Restorable from %s to %s (%s ago).", restore.FormatTime(h.Oldest().Time),
+	r.printf("%s from %s to %s (%s ago).", claim, restore.FormatTime(h.Oldest().Time),
 		restore.FormatTime(h.Newest().Time), cli.FormatDuration(max(age, 0)))
 	if -age > maxClockDifference {
 		r.printf("WARNING: the newest point is %s in the future, so the clock of a node or of this machine has been "+
@@ -228,7 +230,8 @@ func backupListCommand() *cobra.Command {
 		Short: "Show the times that an archive can be restored to",
 		Long: "Shows the oldest and the newest restore point of a continuous backup, and the events between them: " +
 			"flushes, data losses, gaps and changes of the cluster that writes the archive. Exits with an error if " +
-			"nothing is restorable.\n\nEach flush comes with the command that undoes it. That command names the " +
+			"there is no point, or if an object of the newest is missing.\n\n" +
+			"Each flush comes with the command that undoes it. That command names the " +
 			"node that has received the flush, unless you pass connection flags, which have no other effect.\n\n" +
 			archiveURLHelp,
 		Example: "  troupe backup list /mnt/backups",
@@ -237,24 +240,39 @@ func backupListCommand() *cobra.Command {
 			if limit < 0 {
 				return errors.New("--events cannot be negative")
 			}
-			r := newImportRun(c, nil)
-			h, err := r.openArchive(args[0])
-			if err != nil {
-				return printable(err)
-			}
-			if h.Incomplete != nil {
-				return fmt.Errorf("%w. Run `troupe backup verify URL` to see what can be restored",
-					h.Incomplete)
-			}
-			r.printRange(h)
-			r.printf("The archive belongs to cluster %.64q (owner ID %s).", stats.Printable(h.Latest.Owner.Name),
-				h.Latest.OwnerID())
-			return printable(r.printEvents(h, args[0], time.Time{}, limit, "raise --events to see them"))
+			return printable(newImportRun(c, nil).listArchive(args[0], limit))
 		},
 	}
 	cmd.Flags().IntVar(&limit, "events", 100, "show at most this `number` of the newest events")
 	new(cli.NodeClient).AddFlags(cmd.Flags())
 	return cmd
+}
+
+func (r *importRun) listArchive(url string, limit int) error {
+	h, err := r.openArchive(url)
+	if err != nil {
+		return err
+	}
+	if h.Incomplete != nil {
+		return fmt.Errorf("%w. Run `troupe backup verify %s` to see what can be restored", h.Incomplete,
+			suggest.Quote(url))
+	}
+	err = r.showSteps("Checking the newest point", func(progress progressFunc) error {
+		return h.CheckNewest(r.ctx, restore.Options{Progress: progress})
+	})
+	switch _, damaged := errors.AsType[*restore.DamageError](err); {
+	case damaged:
+		r.printRange(h)
+		err = fmt.Errorf("the newest point cannot be restored, because %w\nRun `troupe backup verify %s` to find all "+
+			"damage. A restore with --salvage leaves out the damaged slots", err, suggest.Quote(url))
+	case err != nil:
+		return err
+	default:
+		r.printRangeAs("Restorable", h)
+	}
+	r.printf("The archive belongs to cluster %.64q (owner ID %s).", stats.Printable(h.Latest.Owner.Name),
+		h.Latest.OwnerID())
+	return errors.Join(r.printEvents(h, url, time.Time{}, limit, "raise --events to see them"), err)
 }
 
 func backupVerifyCommand() *cobra.Command {

@@ -98,8 +98,8 @@ func (r *restoreRun) run(source string) error {
 	if _, err := os.Stat(source); err != nil {
 		return err
 	}
-	if !r.at.IsZero() || r.to != "" || r.users || r.settings {
-		return fmt.Errorf("--at, --to, --users and --settings need an archive, but %s is a file",
+	if !r.at.IsZero() || r.to != "" || r.salvage || r.users || r.settings {
+		return fmt.Errorf("--at, --to, --salvage, --users and --settings need an archive, but %s is a file",
 			suggest.Quote(source))
 	}
 	f, _, err := openRDBFile(source) // A wrong file is refused before the user is asked to confirm anything.
@@ -137,7 +137,9 @@ func (r *restoreRun) fromArchive(url string) error {
 	if !r.selection.IsAll() {
 		subject = "selection"
 	}
-	r.printf("The %s has %s, and is intact.", subject, cli.FormatKeys(contents.Keys))
+	if !contents.Losses.Any() {
+		r.printf("The %s has %s, and is intact.", subject, cli.FormatKeys(contents.Keys))
+	}
 	return printable(r.apply(&contents, file.Name())) // The node's errors can quote keys and functions.
 }
 
@@ -217,14 +219,41 @@ func (r *restoreRun) writePoint(
 	h *restore.History, m *archive.Manifest, file restore.File, tempDir string,
 ) (contents restore.Contents, _ error) {
 	err := r.rebuild(r.memoryLimit, tempDir, func(opts restore.Options) (err error) {
-		opts.Selection = r.selection
+		opts.Selection, opts.Salvage, opts.NeedsState = r.selection, r.salvage, r.users || r.settings
+		opts.Unmarked = r.to == "" && !r.keyByKey()
 		contents, err = h.WriteRDB(r.ctx, m, file, opts)
 		return err
 	})
+	if _, damaged := errors.AsType[*restore.DamageError](err); !r.salvage &&
+		(damaged || errors.Is(err, restore.ErrUndecided)) {
+		return contents, fmt.Errorf("%w\nTo restore everything that is readable, add --salvage", err)
+	}
+	r.printLosses(&contents.Losses)
+	if err == nil && contents.Keys == 0 && contents.Losses.Slots.Len() > 0 {
+		return contents, errors.New("no key could be salvaged")
+	}
 	if err == nil && contents.Keys == 0 && r.at.IsZero() && r.selection.HasKeys() { // A flush is the likely cause.
 		err = errNewestPointEmpty
 	}
 	return contents, err
+}
+
+// printLosses says what a salvage has left out.
+func (r *restoreRun) printLosses(l *restore.Losses) {
+	for _, loss := range l.Causes {
+		r.printf("Slots %v cannot be read, because %v.", loss.Slots, loss.Cause)
+	}
+	if l.Slots.Len() > 0 {
+		r.printf("WARNING: the keys of slots %v are left out, so transactions that wrote both to them and to other "+
+			"slots are partial. To get those keys from another point, restore it with --at and --slots.", &l.Slots)
+	}
+	if l.Undecided.Len() > 0 {
+		r.printf("WARNING: slots %v may lack their part of a transaction that was in progress, because damaged slots "+
+			"may hold its outcome.", &l.Undecided)
+	}
+	if l.State != nil {
+		r.printf("WARNING: functions, users, settings and key patterns are left out, because %v.", printable(l.State))
+	}
 }
 
 func (r *restoreRun) toFile(h *restore.History, m *archive.Manifest) error {
@@ -325,7 +354,7 @@ func (r *restoreRun) mergeOrPreview(path string, point *restore.Contents) error 
 		return err
 	}
 	if point != nil {
-		m.patterns = point.KeyPatterns
+		m.patterns, m.librariesLost = point.KeyPatterns, point.Losses.State != nil
 	}
 	if err := m.verifyFile(path); err != nil {
 		return err

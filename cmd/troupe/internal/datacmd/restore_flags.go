@@ -17,15 +17,18 @@ import (
 
 // restoreMode holds the flags of `troupe restore` that say what is restored, and what happens to existing keys.
 type restoreMode struct {
-	merge, overwrite, replace, dryRun bool
+	merge, overwrite, replace, salvage, dryRun bool
 
 	selection restore.Selection
 	// selectionFlags repeats the flags of the selection for a suggested command, each with a leading space.
 	selectionFlags string
 }
 
-// keyByKey reports whether the restore is a merge, which leaves the cluster writable. Otherwise it is an import.
-func (m *restoreMode) keyByKey() bool { return m.merge || m.overwrite || !m.selection.IsAll() }
+// keyByKey reports whether the restore is a merge, which leaves the cluster writable. Otherwise it is an import, which
+// would also delete the keys of the slots that a salvage leaves out.
+func (m *restoreMode) keyByKey() bool {
+	return m.merge || m.overwrite || !m.selection.IsAll() || m.replace && m.salvage
+}
 
 // overwrites reports whether existing keys get the values of the backup.
 func (m *restoreMode) overwrites() bool { return m.overwrite || m.replace }
@@ -35,6 +38,8 @@ func (m *restoreMode) addFlags(f *pflag.FlagSet) {
 		"existing keys unchanged")
 	f.BoolVar(&m.overwrite, "overwrite", false, "like --merge, but also overwrite existing keys")
 	f.BoolVar(&m.replace, "replace", false, "like --overwrite, but also delete what the backup lacks")
+	f.BoolVar(&m.salvage, "salvage", false, "restore what is readable in a damaged archive, and name the missing "+
+		"slots; transactions can then be partial")
 	f.BoolVar(&m.dryRun, "dry-run", false, "show what would change, and change nothing")
 	add := func(name, usage string, parse func(string) error) {
 		f.Func(name, usage, func(text string) error {

@@ -45,8 +45,10 @@ type mergeRun struct {
 	patterns   *topology.KeyPatterns // determines the slot of a key
 	maxPayload int64                 // the cluster's proto-max-bulk-len
 
-	file   *rdb.Summary // set by verifyFile; it has only the selected libraries
-	inFile keySet       // the selected keys of the file, with --replace
+	file *rdb.Summary // set by verifyFile; it has only the selected libraries
+	// librariesLost is set if the file lacks the libraries because of damage, so that none is surplus.
+	librariesLost bool
+	inFile        keySet // the selected keys of the file, with --replace
 
 	db      int      // the database that the connection has selected
 	batch   []byte   // commands that have not been sent

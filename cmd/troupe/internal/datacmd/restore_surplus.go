@@ -114,7 +114,7 @@ func (m *mergeRun) scanDatabase(visit func(keys []string) error) error {
 
 // clusterLibraries returns the names of the cluster's selected libraries.
 func (m *mergeRun) clusterLibraries() (names []string, _ error) {
-	if !m.selection.HasLibraries() {
+	if !m.selection.HasLibraries() || m.librariesLost && m.keyByKey() {
 		return nil, nil
 	}
 	v, err := m.node.Query("FUNCTION", "LIST")

@@ -29,7 +29,8 @@ function Archive({ backup }) {
     <div id="archive">
       <${Details} rows=${[
         ['Archive', backup.url],
-        ['Restorable', period || (error ? html`<span class="text-warn">Unknown: ${error}</span>` : '…')],
+        [value?.damage ? 'Points' : 'Restorable',
+          period || (error ? html`<span class="text-warn">Unknown: ${error}</span>` : '…')],
         ['Damage', value?.damage && html`<span class="text-critical">${value.damage}</span>`],
       ]}/>
       ${events.length > 0 && html`

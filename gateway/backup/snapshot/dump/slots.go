@@ -92,3 +92,10 @@ func PartialSlots(summary *rdb.Summary) *SlotSet {
 	}
 	return &SlotSet{}
 }
+
+// AddAll adds the slots of another set.
+func (s *SlotSet) AddAll(other *SlotSet) {
+	for i := range s {
+		s[i] |= other[i]
+	}
+}
