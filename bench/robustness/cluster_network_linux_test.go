@@ -76,7 +76,7 @@ func TestClusterQuickStart(t *testing.T) {
 	c.nodes[3].awaitStart()
 	c.awaitBalanced(c.nodes...)
 	expectABC(c.nodes[3])
-	if out := cli("drain", c.nodes[1].name); !strings.Contains(out, "is empty") {
+	if out := cli("drain", "--yes", c.nodes[1].name); !strings.Contains(out, "is empty") {
 		t.Errorf("drain:\n%s", out)
 	}
 	expectABC(c.nodes[1])

@@ -51,7 +51,7 @@ func TestShrinkChecksMemory(t *testing.T) {
 		}
 		return keys == 900
 	})
-	first.expectCLI("shrink 2", 1, "nothing was drained")
+	first.expectCLI("shrink 2 --yes", 1, "nothing was drained")
 	if state := memberOf(first.mustStatus(), "n3").State; state != "up" {
 		t.Fatalf("n3 is %s after a shrink that was refused", state)
 	}
@@ -60,7 +60,7 @@ func TestShrinkChecksMemory(t *testing.T) {
 		st := first.mustStatus()
 		return memberOf(st, "n1").Capacity == 32<<20 && memberOf(st, "n2").Capacity == 32<<20
 	})
-	first.expectCLI("shrink 2", 0, "n3 is empty and can be stopped")
+	first.expectCLI("shrink 2 --yes", 0, "n3 is empty and can be stopped")
 }
 
 func (n *node) awaitSafeToStop() {
@@ -115,7 +115,7 @@ func TestStopCluster(t *testing.T) {
 	first, late := c.nodes[0], c.nodes[2]
 	first.awaitSafeToStop()
 	before := first.mustStatus()
-	first.expectCLI("stop", 0, "3 nodes will exit")
+	first.expectCLI("stop --yes", 0, "3 nodes will exit")
 	for _, n := range c.nodes {
 		if code := n.exitCode(t); code != 0 || strings.Contains(n.stdout.String(), "Handed off") {
 			t.Errorf("%s exited with %d:\n%s", n.name, code, n.stdout.String())
@@ -163,7 +163,7 @@ func TestStopClusterWithHungNode(t *testing.T) {
 	if err := writer.Send([]byte("SET"), []byte(key), []byte("v")); err != nil {
 		t.Fatal(err)
 	}
-	leader.expectCLI("stop", 1, "no confirmation from "+hung.name)
+	leader.expectCLI("stop --yes", 1, "no confirmation from "+hung.name)
 	hung.kill()
 	for _, n := range c.nodes {
 		n.exitCode(t)

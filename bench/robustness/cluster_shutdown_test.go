@@ -121,7 +121,8 @@ func TestCleanStopLogsNoWarning(t *testing.T) {
 	c.start(n)
 	awaitLog("node up")
 	c.awaitBalanced(c.nodes...)
-	if out := outputOf(t, "cluster", "drain", n.name, "--host", others[0].addr()); !strings.Contains(out, "is empty") {
+	out := outputOf(t, "cluster", "drain", "--yes", n.name, "--host", others[0].addr())
+	if !strings.Contains(out, "is empty") {
 		t.Fatalf("troupe cluster drain: %s", out)
 	}
 	n.terminate()

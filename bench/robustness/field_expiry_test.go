@@ -103,7 +103,7 @@ func TestImportFieldExpiry(t *testing.T) {
 			mustDoAt(t, source, "EVAL", "redis.set_repl(redis.REPL_NONE) "+
 				"return redis.call('HPEXPIREAT', 'large', 5e12, 'FIELDS', 1, 'field5000')", "0")
 			troupeImport(t, node, 1, "has a field with a different expiry", "check")
-			troupeImport(t, node, 0, "accepts writes", "stop")
+			troupeImport(t, node, 0, "accepts writes", "stop", "--yes")
 		})
 	}
 }

@@ -219,6 +219,7 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 		runLines(t, source, line)
 		eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == phases.Failed })
 		troupeImport(t, node, 1, want, "status")
-		troupeImport(t, node, 0, "accepts writes", "stop")
+		troupeImport(t, node, 1, "cannot be resumed", "stop")
+		troupeImport(t, node, 0, "accepts writes", "stop", "--yes")
 	}
 }

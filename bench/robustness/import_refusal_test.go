@@ -40,7 +40,7 @@ func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	expectReply(t, node, "2", "DBSIZE")
 
 	send("FLUSHDB|SELECT 0")
-	troupeImport(t, node, 0, "accepts writes", "stop")
+	troupeImport(t, node, 0, "accepts writes", "stop", "--yes")
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 	send("MOVE a 20")
 	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == phases.Failed })
@@ -53,7 +53,7 @@ func TestImportIdentifiesValkeyAndItsLibraries(t *testing.T) {
 	mustDoAt(t, source, "FUNCTION", "LOAD",
 		"#!lua name=mine\nserver.register_function('f', function() return server.call('PING') end)")
 	troupeImport(t, node, 0, "is Valkey 9.", "redis://"+source)
-	troupeImport(t, node, 0, "accepts writes", "stop")
+	troupeImport(t, node, 0, "accepts writes", "stop", "--yes")
 	expectReply(t, node, "PONG", "FCALL", "f", "0")
 }
 

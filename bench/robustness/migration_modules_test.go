@@ -158,7 +158,7 @@ func TestMigrationOfModules(t *testing.T) {
 	writeModules(t, server, moduleWrites)
 	troupeImport(t, node, 0, "are equal", "check")
 	expectEntries(t, "import without PSYNC", readModules(t, node), readModules(t, server))
-	troupeImport(t, node, 0, "", "stop")
+	troupeImport(t, node, 0, "", "stop", "--yes")
 
 	writeModules(t, node, "FLUSHALL|"+moduleValues)
 	replicate(t, server, node)

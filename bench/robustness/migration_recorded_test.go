@@ -42,7 +42,7 @@ func TestImportOfModules(t *testing.T) {
 		delete(want, key)
 	}
 	expectEntries(t, "live import", got, want)
-	troupeImport(t, node, 0, "", "stop")
+	troupeImport(t, node, 0, "", "stop", "--yes")
 
 	troupeImport(t, node, 0, "", "redis://"+source.listen("TOPK.INCRBY topk a 100"), "--yes")
 	eventually(t, "the extra write", func() bool {

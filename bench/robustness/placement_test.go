@@ -60,7 +60,7 @@ func TestOperatingDenseCluster(t *testing.T) {
 	c.awaitHub(added)
 	added.expectCLI("split 0", 0, "")
 	c.awaitHub(added)
-	added.expectCLI("drain "+hub.name, 0, "")
+	added.expectCLI("drain --yes "+hub.name, 0, "")
 	if c.awaitHub(added) == hub || added.mustDo("DBSIZE") != "1000" {
 		t.Errorf("the drain has not moved all keys to a new hub: %+v", added.mustStatus())
 	}

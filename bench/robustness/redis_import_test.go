@@ -145,7 +145,7 @@ func TestImportDetectsDivergence(t *testing.T) {
 	troupeImport(t, node, 1, `"RPUSH l" failed on this cluster: WRONGTYPE`, "status")
 	troupeImport(t, node, 1, "is not currently following", "switch")
 	awaitField(t, node, "master_link_status", "down")
-	troupeImport(t, node, 0, "accepts writes", "stop")
+	troupeImport(t, node, 0, "accepts writes", "stop", "--yes")
 	expectReply(t, node, "master", "ROLE")
 }
 
@@ -180,7 +180,7 @@ func TestImportingNodeDies(t *testing.T) {
 	victim.kill()
 	awaitField(t, other, "master_link_status", "down")
 	troupeImport(t, other, 1, "is stalled", "status")
-	troupeImport(t, other, 0, "accepts writes", "stop")
+	troupeImport(t, other, 0, "accepts writes", "stop", "--yes")
 	writer := dial(t, other)
 	eventuallySlow(t, "a write", func() bool { return strings.Contains(do(t, writer, "SET", "k", "2"), "OK") })
 	c.start(victim)

@@ -116,7 +116,7 @@ func (r *operationsRun) catchUp(ctx context.Context) error {
 
 func (r *operationsRun) restartCluster(ctx context.Context) error {
 	return r.measure(ctx, clusterRestartRow, func() error {
-		if err := r.troupe(ctx, "cluster", "stop"); err != nil {
+		if err := r.troupe(ctx, "cluster", "stop", "--yes"); err != nil {
 			return err
 		}
 		for _, e := range r.nodes.cluster.Endpoints() {
@@ -218,7 +218,7 @@ func (r *operationsRun) join(ctx context.Context) error {
 
 func (r *operationsRun) drain(ctx context.Context) error {
 	return r.measure(ctx, drainRow, func() error {
-		if err := r.troupe(ctx, "cluster", "drain", r.newest().Addr); err != nil {
+		if err := r.troupe(ctx, "cluster", "drain", "--yes", r.newest().Addr); err != nil {
 			return err
 		}
 		return r.nodes.cluster.StopNode(ctx, r.newest().Addr)

@@ -152,7 +152,7 @@ func TestClusterCommands(t *testing.T) {
 		{"move 2 node-2", "Moving shard 2 to node-2.", "move 2 to 2"},
 		{"remove node-3 --yes",
 			"Node node-3 was removed. Its shards that no replica has are restarting empty on other nodes.", "remove 3"},
-		{"drain 1111 --force",
+		{"drain 1111 --force --yes",
 			"node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, transferring its vote\n" +
 				"Node node-1 is empty and can be stopped", "drain 1"},
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
@@ -281,7 +281,7 @@ func TestClusterWatch(t *testing.T) {
 
 func TestDrainFailsIfNodeGoesDown(t *testing.T) {
 	f := &fakeCluster{st: statustest.ThreeNodeStatus(), failsWhenDrained: true}
-	out, err := runCommand(context.Background(), "cluster", "drain", "node-2", "--port", startTestNode(t, f))
+	out, err := runCommand(context.Background(), "cluster", "drain", "--yes", "node-2", "--port", startTestNode(t, f))
 	if err == nil || !strings.Contains(err.Error(), "node node-2 went down with 1 shard still on it") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -305,7 +305,7 @@ func TestStatusIsSilentIfOutputIsClosed(t *testing.T) {
 
 // A command that stops waiting must not exit with 0, because an orchestrator reads nothing else.
 func TestInterruptedCommandsFail(t *testing.T) {
-	for _, args := range []string{"drain node-2", "shrink 1", "split 2"} {
+	for _, args := range []string{"drain node-2 --yes", "shrink 1 --yes", "split 2"} {
 		f := &fakeCluster{st: statustest.ThreeNodeStatus()}
 		f.st.Nodes, f.st.Shards = f.st.Nodes[:2], f.st.Shards[:3]
 		ctx, interrupt := context.WithCancel(t.Context())

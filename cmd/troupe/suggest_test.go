@@ -149,17 +149,19 @@ func TestSuggestedCommands(t *testing.T) {
 		"resume %s %s", "resume n2 "+flags, "resume %s", "resume n2",
 		"remove %s %s", "remove n2 "+flags, "%[4]s", flags, "--host HOST --port PORT", flags,
 		"--host %s --port %d", flags, "--slots %s", "--slots 0-1023",
-		"unset %s", "unset timeout", "SETTING", "timeout", "allow-writes", "allow-writes --yes",
-		"--before 2d", "--before 2d --yes",
-		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
-		"shrink N", "shrink 2", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
+		"cluster drain %s", "cluster drain n2 --yes", "cluster drain", "cluster drain --yes",
+		"import stop", "import stop --yes", "allow-writes", "allow-writes --yes", "--before 2d", "--before 2d --yes",
+		"unset %s", "unset timeout", "SETTING", "timeout",
+		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "SHARD", "0",
+		"shrink N", "shrink 2 --yes", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
 		"--at %s --replace", "--at 0s --replace --yes",
 		"--at %s", "--at 0s", "TIME", "0s", "15m", "0s", "2026-12-29T14:02:10Z", "0s", "URL", "backups",
 		"/var/lib/redis/", "", "s3://backups/shop", "backups", "start %s", "start backups",
 		"/mnt/backups", "backups", "DIR", "backups", "FILE", "dump.rdb",
 		"%s", "dump.rdb", "%d", "1")
 	for _, action := range actions {
-		runSuggestion(t, target.Shell(placeholders.Replace(action)))
+		line := target.Shell(placeholders.Replace(action))
+		runSuggestion(t, strings.Replace(line, "cluster drain", "cluster drain --yes", 1))
 	}
 	standby := target
 	standby.Port = ports[8]

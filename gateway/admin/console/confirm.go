@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -18,6 +19,16 @@ type question struct {
 	Title  string `json:"title"`  // names what the command destroys
 	Detail string `json:"detail"` // the consequences, and a safe alternative if there is one
 	Action string `json:"action"` // the label of the button
+}
+
+// about returns a copy of q that also identifies the cluster, because the user may have opened the wrong console.
+func (q question) about(st *control.ClusterStatus) *question {
+	size := "an unknown number of keys"
+	if keys := st.TotalKeys(); keys != control.Unknown {
+		size = health.Plural(health.FormatCount(keys), "key") + " at the last count"
+	}
+	q.Detail += fmt.Sprintf(" This is cluster %q, with %s.", cmp.Or(st.Name, "troupe"), size)
+	return &q
 }
 
 // questionFor returns the question that must be answered before a command runs, or nil if it needs none. Typed commands

@@ -2,7 +2,10 @@ package console
 
 import (
 	"bytes"
+	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/gateway/node/control"
 )
 
 func TestUserQuestion(t *testing.T) {
@@ -14,5 +17,13 @@ func TestUserQuestion(t *testing.T) {
 		if q := userQuestion("self", string(args[0]), args[1:]); (q != nil) != asks {
 			t.Errorf("ACL SETUSER %s: got the question %v", line, q)
 		}
+	}
+}
+
+func TestQuestionNamesTheCluster(t *testing.T) {
+	st := &control.ClusterStatus{Name: "shop", Nodes: make([]control.NodeStatus, 2)}
+	st.Nodes[0].Keys, st.Nodes[1].Keys = 1000, 1
+	if q := fixedQuestions["troupe|stop"].about(st); !strings.Contains(q.Detail, `"shop", with 1,001 keys`) {
+		t.Error(q.Detail)
 	}
 }

@@ -120,6 +120,7 @@ func (c *Console) execute(ctx context.Context, req *runRequest) runResult {
 			"because its reply can contain any key.")
 	case !req.Confirmed && resolveErr == "" && req.user.MayRun(info, args):
 		if q := c.questionFor(ctx, req, info, args); q != nil {
+			q = q.about(c.watcher.status(ctx))
 			return runResult{Text: "Not executed: it was not confirmed.", Failed: true, Locked: true, Question: q}
 		}
 	}

@@ -385,6 +385,17 @@ func (st *ClusterStatus) Drained(n *NodeStatus) bool {
 	return n.Shards == 0 && !slices.Contains(st.Voters, n.Number)
 }
 
+// TotalKeys returns the number of keys as of the nodes' last heartbeats, or Unknown if any node's count is unknown.
+func (st *ClusterStatus) TotalKeys() (keys int64) {
+	for i := range st.Nodes {
+		if st.Nodes[i].Keys == Unknown {
+			return Unknown
+		}
+		keys += st.Nodes[i].Keys
+	}
+	return keys
+}
+
 // StopWarning says what a stop of the whole cluster would lose, and how to avoid that. It returns "" if every node that
 // has shards or a vote keeps its data on disk.
 func (st *ClusterStatus) StopWarning() string {

@@ -36,6 +36,7 @@ spec:
             - shrink
             - {{ quote $replicas }}
             - --stateful-set
+            - --yes
             - --force={{ .Values.forceShrink }}
             - --running={{ $name }}-nodes.{{ include "troupe.domain" . }}.
             - --host={{ $name }}.{{ .Release.Namespace }}.svc

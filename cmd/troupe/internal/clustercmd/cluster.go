@@ -194,7 +194,7 @@ func removeCommand(node *cli.NodeClient) *cobra.Command {
 			return removeNode(c, node, args[0], &confirmer)
 		},
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 

@@ -23,11 +23,14 @@ const (
 	// drainStallTimeout is how long a drain waits while no move or full sync makes progress. A replica that does not
 	// fit within maxmemory is never created.
 	drainStallTimeout = 10 * time.Second
+	// minSafeVoters is the smallest number of voters that keeps its quorum when one of them fails.
+	minSafeVoters = 3
 )
 
 // drainHelp is the part of the help that drain and shrink share.
 const drainHelp = "Nothing is drained if the keys and their replicas would not fit on the remaining nodes, unless " +
-	"you pass --force. The exit code is 0 only if the drained nodes can be stopped.\n" +
+	"you pass --force. The command asks for confirmation if it leaves fewer nodes than the replication factor, or " +
+	"fewer than three voters. The exit code is 0 only if the drained nodes can be stopped.\n" +
 	"Ctrl-C stops only this command; the drain continues. To undo a drain, restart the node."
 
 func drainCommand(node *cli.NodeClient) *cobra.Command {
@@ -48,28 +51,28 @@ func drainCommand(node *cli.NodeClient) *cobra.Command {
 			if n == nil {
 				return fmt.Errorf("unknown or ambiguous node '%s'; see `troupe cluster status`", args[0])
 			}
-			return d.drain(c.Context(), st, []*control.NodeStatus{n}, c.OutOrStdout())
+			return d.drain(c, st, []*control.NodeStatus{n})
 		},
 	}
-	d.addFlag(cmd)
+	d.addFlags(cmd)
 	return cmd
 }
 
 // drainer implements drain and shrink.
 type drainer struct {
-	node  *cli.NodeClient
-	force bool
+	node      *cli.NodeClient
+	force     bool
+	confirmer cli.Confirmation
 }
 
-func (d *drainer) addFlag(cmd *cobra.Command) {
+func (d *drainer) addFlags(cmd *cobra.Command) {
+	d.confirmer.AddFlag(cmd, d.node)
 	cmd.Flags().BoolVar(&d.force, "force", false, "drain even if the data may not fit on the remaining nodes")
 }
 
 // drain drains the given nodes of st, which is the status before the drain. It returns nil only once all of them can be
-// stopped. If ctx is cancelled, the nodes continue to drain.
-func (d *drainer) drain(
-	ctx context.Context, st *control.ClusterStatus, nodes []*control.NodeStatus, out io.Writer,
-) error {
+// stopped. If the command is interrupted, the nodes continue to drain.
+func (d *drainer) drain(c *cobra.Command, st *control.ClusterStatus, nodes []*control.NodeStatus) error {
 	var ids []string // Unlike a name or an address, an ID cannot be reassigned.
 	for _, n := range nodes {
 		if n.State == topology.Down.String() {
@@ -78,20 +81,48 @@ func (d *drainer) drain(
 		}
 		ids = append(ids, n.ID)
 	}
+	if warning := drainWarning(st, ids); warning != "" {
+		if err := d.confirmer.Confirm(c, warning); err != nil {
+			return err
+		}
+	}
 	if err := d.begin(ids); err != nil {
 		return err
 	}
-	if remaining := len(remainingNodes(st, ids...)); remaining < st.ReplicationFactor {
-		warning := fmt.Sprintf("Warning: the drain leaves %s for a replication factor of %d, so all shards will be "+
-			"under-replicated. Add a node.", cli.Plural(remaining, "node"), st.ReplicationFactor)
-		fmt.Fprintln(out, cli.WrapForTerminal(warning, out))
-	}
 	for _, id := range ids {
-		if err := awaitDrain(ctx, d.node, id, out); err != nil {
+		if err := awaitDrain(c.Context(), d.node, id, c.OutOrStdout()); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// drainWarning says which redundancy the cluster loses if the nodes with the given IDs are drained. It returns "" if
+// enough remains, or if those nodes are already draining.
+func drainWarning(st *control.ClusterStatus, ids []string) string {
+	var names []string
+	voters := 0
+	for _, n := range sortedNodes(st.Nodes) {
+		switch selected := slices.Contains(ids, n.ID); {
+		case selected && !isDraining(n):
+			names = append(names, nodeName(n))
+		case n.State == topology.Up.String():
+			voters++
+		}
+	}
+	remaining, risks := len(remainingNodes(st, ids...)), ""
+	if remaining < st.ReplicationFactor {
+		risks += fmt.Sprintf(" All shards will be under-replicated, because the replication factor is %d.",
+			st.ReplicationFactor)
+	}
+	if voters < minSafeVoters {
+		risks += " With fewer than three voters, the failure of one node can stop the whole cluster."
+	}
+	if len(names) == 0 || risks == "" {
+		return ""
+	}
+	return fmt.Sprintf("Draining %s leaves all keys on %s.%s Only a restart of a node undoes its drain.",
+		strings.Join(names, ", "), cli.Plural(remaining, "node"), risks)
 }
 
 // begin starts all drains with one command, so that the cluster checks them together for room.

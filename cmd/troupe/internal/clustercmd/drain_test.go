@@ -72,3 +72,18 @@ func TestDrainOfImportingNode(t *testing.T) {
 		t.Errorf("got %q and the error %v", got, err)
 	}
 }
+
+func TestDrainAsksOnlyIfItCostsRedundancy(t *testing.T) {
+	st := &control.ClusterStatus{}
+	for _, id := range []string{"a", "b", "c", "witness"} {
+		st.Nodes = append(st.Nodes, control.NodeStatus{ID: id, Name: id, State: "up"})
+	}
+	st.ReplicationFactor, st.Nodes[3].Witness = 2, true
+	if warning := drainWarning(st, []string{"a"}); warning != "" {
+		t.Errorf("with two nodes and a witness left: %s", warning)
+	}
+	st.Nodes[0].State, st.Nodes[1].State = "leaving", "leaving"
+	if warning := drainWarning(st, []string{"a", "b"}); warning != "" {
+		t.Errorf("for drains that have begun: %s", warning)
+	}
+}

@@ -41,7 +41,7 @@ func recoverCommand(node *cli.NodeClient) *cobra.Command {
 			return recoverCluster(c, node, &confirmer)
 		},
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 

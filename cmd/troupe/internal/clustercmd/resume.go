@@ -43,6 +43,6 @@ func resumeCommand(node *cli.NodeClient) *cobra.Command {
 			return nil
 		},
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }

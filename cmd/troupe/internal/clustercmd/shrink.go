@@ -49,10 +49,10 @@ func shrinkCommand(node *cli.NodeClient) *cobra.Command {
 				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s. Nothing to drain.\n", cli.Plural(len(nodes), "node"))
 				return nil
 			}
-			return d.drain(c.Context(), st, surplus, c.OutOrStdout())
+			return d.drain(c, st, surplus)
 		},
 	}
-	d.addFlag(cmd)
+	d.addFlags(cmd)
 	cmd.Flags().StringVar(&running, "running", "", "DNS `name` that has the addresses of all running nodes; if it "+
 		"has at most N, the command succeeds even if the cluster is unavailable")
 	cmd.Flags().BoolVar(&statefulSet, "stateful-set", false, "the nodes are named after the pods of a StatefulSet; "+

@@ -16,14 +16,14 @@ func stopCommand(node *cli.NodeClient) *cobra.Command {
 		Long: "Stops all nodes without handoffs or failovers, and changes no setting. Afterwards, start the nodes " +
 			"with their usual flags, in any order.\nThe command succeeds once every node that is not down has " +
 			"confirmed the stop. Each then syncs its log and exits with 0; let it do so before you cut the power. " +
-			"If a node has no --dir, the command warns that keys can be lost and asks for confirmation.",
+			"The command asks for confirmation, and warns that keys can be lost if a node has no --dir.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.Close()
 			return stopCluster(c, node, &confirmer)
 		},
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 
@@ -33,11 +33,12 @@ func stopCluster(c *cobra.Command, node *cli.NodeClient, confirmer *cli.Confirma
 		return err
 	}
 	args := []string{"TROUPE", "STOP"}
-	if warning := st.StopWarning(); warning != "" {
-		if err := confirmer.Confirm(c, warning); err != nil {
-			return err
-		}
-		args = append(args, "YES")
+	warning := "This stops ALL nodes and disconnects all clients. To stop one node, send it SIGTERM instead."
+	if loss := st.StopWarning(); loss != "" {
+		warning, args = warning+"\n"+loss, append(args, "YES")
+	}
+	if err := confirmer.Confirm(c, warning); err != nil {
+		return err
 	}
 	if _, err := node.Call(args...); err != nil {
 		return err

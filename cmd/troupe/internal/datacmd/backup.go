@@ -206,7 +206,7 @@ func snapshotProgress(st *control.ClusterStatus, elapsed time.Duration) string {
 		return fmt.Sprintf("Waiting for %s (%s elapsed). A backup needs all shards.",
 			cli.Plural(n, "unavailable shard"), cli.FormatDuration(elapsed))
 	}
-	return fmt.Sprintf("Taking a snapshot of %s (%s elapsed).", cli.FormatKeys(totalKeys(st)),
+	return fmt.Sprintf("Taking a snapshot of %s (%s elapsed).", cli.FormatKeys(st.TotalKeys()),
 		cli.FormatDuration(elapsed))
 }
 
@@ -225,17 +225,6 @@ func snapshotError(addr string, st *control.ClusterStatus, err error) error {
 	}
 	return fmt.Errorf("%w; retry when `troupe cluster status` shows that all shards are available and none is moving",
 		err)
-}
-
-// totalKeys returns the number of keys that the nodes have reported, or control.Unknown if any node's count is unknown.
-func totalKeys(st *control.ClusterStatus) (keys int64) {
-	for i := range st.Nodes {
-		if st.Nodes[i].Keys == control.Unknown {
-			return control.Unknown
-		}
-		keys += st.Nodes[i].Keys
-	}
-	return keys
 }
 
 // downloadProgress is a writer that reports how much of a file has been received.

@@ -41,7 +41,7 @@ func backupTakeOverCommand() *cobra.Command {
 			return nil
 		},
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	node.AddFlags(cmd.Flags())
 	return cmd
 }
@@ -79,7 +79,7 @@ func backupAllowWritesCommand() *cobra.Command {
 			return nil
 		},
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	node.AddFlags(cmd.Flags())
 	return cmd
 }

@@ -47,7 +47,7 @@ func backupPruneCommand() *cobra.Command {
 		return err
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "write new base backups, and delete everything before them")
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	node.AddFlags(cmd.Flags())
 	return cmd
 }

@@ -75,14 +75,16 @@ func ImportCommand() *cobra.Command {
 		cmd.Flags().BoolFunc(name, "", func(string) error { return nil })
 		cmd.Flags().Lookup(name).Hidden = true
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	node.AddFlags(cmd.PersistentFlags())
-	add := func(name string, run func(*importRun) error, short, long string) {
-		cmd.AddCommand(&cobra.Command{Use: name, Short: short, Long: long, Args: cobra.NoArgs,
+	add := func(name string, run func(*importRun) error, short, long string) *cobra.Command {
+		sub := &cobra.Command{Use: name, Short: short, Long: long, Args: cobra.NoArgs,
 			RunE: func(c *cobra.Command, _ []string) error {
 				defer node.Close()
 				return run(newImportRun(c, node))
-			}})
+			}}
+		cmd.AddCommand(sub)
+		return sub
 	}
 	add("status", (*importRun).status, "Show the progress of the import",
 		"Shows the progress of the import. Exits with an error if the import has failed.")
@@ -98,9 +100,24 @@ func ImportCommand() *cobra.Command {
 			"the source. Restarting a source server lifts its write block.\n\n"+
 			"If the source refuses PSYNC, stop its writers yourself first. The switch then compares all keys, copies "+
 			"those that differ, and fails if a client writes meanwhile. It does not block the source.")
-	add("stop", (*importRun).stop, "Stop the import and leave the source unchanged",
-		"Stops the import, like REPLICAOF NO ONE. The cluster keeps its current data, and both the cluster and the "+
-			"source accept writes.")
+	cmd.AddCommand(importStopCommand(node))
+	return cmd
+}
+
+func importStopCommand(node *cli.NodeClient) *cobra.Command {
+	var confirmer cli.Confirmation
+	cmd := &cobra.Command{
+		Use:   "stop",
+		Short: "Stop the import and leave the source unchanged",
+		Long: "Stops the import, like REPLICAOF NO ONE. The cluster keeps its current data, and both the cluster and " +
+			"the source accept writes. The command asks for confirmation.",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			defer node.Close()
+			return newImportRun(c, node).stop(c, &confirmer)
+		},
+	}
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 
@@ -183,9 +200,10 @@ func (r *importRun) await(describe func(*upstream.Status) string) (upstream.Stat
 	}
 }
 
-// confirmReplace asks for confirmation if the import would delete existing keys. advice is added to the warning.
+// confirmReplace asks for confirmation if the import would delete existing keys or functions. advice is added to the
+// warning.
 func (r *importRun) confirmReplace(c *cobra.Command, confirmer *cli.Confirmation, advice string) error {
-	text, err := r.node.Call("INFO", "keyspace", "cluster")
+	text, err := r.node.Call("INFO", "keyspace", "cluster", "memory")
 	switch {
 	case err != nil:
 		return err
@@ -193,6 +211,8 @@ func (r *importRun) confirmReplace(c *cobra.Command, confirmer *cli.Confirmation
 		return confirmer.Confirm(c, "The cluster is not empty. The import will delete all of its keys."+advice)
 	case strings.Contains(text, "cluster_enabled:1"): // in cluster mode, INFO counts only this node's keys
 		return confirmer.Confirm(c, "The import will delete any keys on the other nodes of the cluster."+advice)
+	case !strings.Contains(text, "number_of_libraries:0"):
+		return confirmer.Confirm(c, "The cluster is not empty. The import will delete its function libraries."+advice)
 	}
 	return nil
 }
@@ -481,12 +501,17 @@ func (r *importRun) switchWrites() error {
 	return err
 }
 
-func (r *importRun) stop() error {
+func (r *importRun) stop(c *cobra.Command, confirmer *cli.Confirmation) error {
 	// STATUS fails if the importing node is down, and stopping the import is the remedy for that.
 	before, err := r.call("STATUS")
 	if err == nil && before.Phase == phases.None {
 		r.printf("%s", describeImport(&before))
 		return nil
+	}
+	const warning = "A stopped import cannot be resumed, and the cluster accepts writes even if its " +
+		"keys are incomplete or out of date. To finish the import, run `troupe import switch` instead."
+	if err := confirmer.Confirm(c, warning); err != nil {
+		return err
 	}
 	st, err := r.call("STOP")
 	if err == nil {

@@ -57,6 +57,6 @@ func RepairCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "", "the node's data `directory`")
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, nil)
 	return cmd
 }

@@ -80,7 +80,7 @@ func RestoreCommand() *cobra.Command {
 		"those that depend on the cluster's size or network")
 	r.addFlags(f)
 	r.memoryLimit.addFlag(cmd)
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	node.AddFlags(f)
 	return cmd
 }
@@ -323,7 +323,7 @@ func hasKeys(node *cli.NodeClient) (bool, error) {
 		return found, err
 	}
 	st, err := node.Status() // on a cluster-mode port, INFO counts only the node's own keys
-	return err == nil && len(st.Nodes) > 1 && totalKeys(st) != 0, err
+	return err == nil && len(st.Nodes) > 1 && st.TotalKeys() != 0, err
 }
 
 // addKeyPatterns gives the cluster the key patterns of a point, because that is impossible once the keys are loaded.

@@ -72,7 +72,7 @@ func standbyStartCommand(node *cli.NodeClient) *cobra.Command {
 			return awaitStandby(newImportRun(c, node))
 		},
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 
@@ -189,6 +189,6 @@ func standbyResetCommand(node *cli.NodeClient) *cobra.Command {
 			return nil
 		},
 	}
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }

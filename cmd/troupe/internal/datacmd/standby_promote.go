@@ -48,7 +48,7 @@ func standbyPromoteCommand(node *cli.NodeClient) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&r.Force, "force", false, "keep the current restore point, without applying later ones")
 	f.BoolVar(&r.Drill, "drill", false, "write nothing to the archive, so that the source is not affected")
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 
