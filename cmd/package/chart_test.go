@@ -60,3 +60,12 @@ func TestChartConfiguresBackups(t *testing.T) {
 		}
 	}
 }
+
+// Kubernetes refuses a request above the limit, and uses the limit if there is no request.
+func TestChartMemoryRequestFollowsLimit(t *testing.T) {
+	requireTools(t, "helm")
+	text := output(t, "helm", "template", "troupe", "chart", "--set", "resources.limits.memory=256Mi")
+	if want := `{"limits":{"memory":"256Mi"},"requests":{"cpu":"250m"}}`; !strings.Contains(text, want) {
+		t.Errorf("the chart lacks %s", want)
+	}
+}

@@ -6,12 +6,13 @@ replicas: 3
 forceShrink: false
 # The resources of the job that drains the nodes.
 shrinkResources:
-  requests: {cpu: 50m, memory: 64Mi}
+  requests: {cpu: 50m}
   limits: {cpu: 500m, memory: 128Mi}
 
-# A node sets maxmemory to at most 70% of its memory limit, unless `config` has a value.
+# A node sets maxmemory to at most 70% of its memory limit, unless `config` has a value. Kubernetes requests as
+# much memory as the limit, unless you set a request.
 resources:
-  requests: {cpu: 250m, memory: 1Gi}
+  requests: {cpu: 250m}
   limits: {memory: 1Gi}
 
 image:
