@@ -95,3 +95,13 @@ func TestRedactInfo(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestRedactStatusKeepsTheCause(t *testing.T) {
+	const cause = ": the node does not see the same archive as the others; backup-url must name storage that all " +
+		"nodes share, and the archive must not be deleted"
+	st := &control.ClusterStatus{Backup: &stats.Backup{Reason: "canary" + cause}}
+	RedactStatus(st, nil)
+	if st.Backup.Reason != stats.HiddenValue+cause {
+		t.Error(st.Backup.Reason)
+	}
+}

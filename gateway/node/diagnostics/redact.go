@@ -38,48 +38,55 @@ func redactInfo(fields map[string]string) map[string]string {
 
 // shownFields lists the text fields of the cluster's status and of the nodes' statistics that are shown, by type.
 var shownFields = map[reflect.Type][]string{
-	reflect.TypeFor[control.ClusterStatus]():  {"ID", "Name"},
-	reflect.TypeFor[control.NodeStatus]():     {"ID", "Name", "Zone", "State", "Host", "Stall"},
-	reflect.TypeFor[control.MissingStatus]():  {"Nodes", "Rejection", "Refusal", "WithoutCatalog"},
-	reflect.TypeFor[control.Survivor]():       {"Name", "Host"},
-	reflect.TypeFor[control.WaitStatus]():     {"Node", "Reason", "For", "Advice"},
-	reflect.TypeFor[control.LossStatus]():     {"Kind", "Node"},
-	reflect.TypeFor[control.FailoverStatus](): {"FromName", "ToName"},
-	reflect.TypeFor[control.MoveStatus]():     {"Reason", "Phase"},
-	reflect.TypeFor[control.PlannedMove]():    {"Reason"},
-	reflect.TypeFor[control.SplitStatus]():    {"FromName", "ToName", "Reason", "AbortCause"},
-	reflect.TypeFor[stats.NodeReport]():       {"Version"},
-	reflect.TypeFor[stats.Vitals]():           {"AlertSilence"},
-	reflect.TypeFor[stats.Connectivity]():     {"Rejections", "SecondCluster"},
-	reflect.TypeFor[stats.Credentials]():      {"CertFile", "NodeCAs", "ClientCAs"},
-	reflect.TypeFor[stats.MemoryVitals]():     {"Policy"},
-	reflect.TypeFor[stats.SnapshotFile]():     {"Path", "Slots"},
-	reflect.TypeFor[stats.Setting]():          {"Name"},
-	reflect.TypeFor[stats.Job]():              {"Name", "Reason", "Unit"},
-	reflect.TypeFor[stats.Backup]():           {"State"},
-	reflect.TypeFor[stats.Standby]():          {"Phase", "Progress"},
+	reflect.TypeFor[control.ClusterStatus]():   {"ID", "Name"},
+	reflect.TypeFor[control.NodeStatus]():      {"ID", "Name", "Zone", "State", "Host", "Stall"},
+	reflect.TypeFor[control.MissingStatus]():   {"Nodes", "Rejection", "Refusal", "WithoutCatalog"},
+	reflect.TypeFor[control.Survivor]():        {"Name", "Host"},
+	reflect.TypeFor[control.WaitStatus]():      {"Node", "Reason", "For", "Advice"},
+	reflect.TypeFor[control.LossStatus]():      {"Kind", "Node"},
+	reflect.TypeFor[control.FailoverStatus]():  {"FromName", "ToName"},
+	reflect.TypeFor[control.MoveStatus]():      {"Reason", "Phase"},
+	reflect.TypeFor[control.PlacementStatus](): {"Reason"},
+	reflect.TypeFor[control.PlannedMove]():     {"Reason"},
+	reflect.TypeFor[control.SplitStatus]():     {"FromName", "ToName", "Reason", "AbortCause"},
+	reflect.TypeFor[stats.NodeReport]():        {"Version"},
+	reflect.TypeFor[stats.Vitals]():            {"AlertSilence"},
+	reflect.TypeFor[stats.Connectivity]():      {"Rejections", "SecondCluster"},
+	reflect.TypeFor[stats.Credentials]():       {"CertFile", "NodeCAs", "ClientCAs"},
+	reflect.TypeFor[stats.MemoryVitals]():      {"Policy"},
+	reflect.TypeFor[stats.SnapshotFile]():      {"Path", "Slots"},
+	reflect.TypeFor[stats.Setting]():           {"Name"},
+	reflect.TypeFor[stats.Job]():               {"Name", "Reason", "Unit"},
+	reflect.TypeFor[stats.Backup]():            {"State"},
+	reflect.TypeFor[stats.Standby]():           {"Phase", "Progress"},
 }
+
+// messageFields names the other fields that hold a message, whose fixed phrases are shown.
+var messageFields = []string{"Cause", "Problem", "Problems", "Reason", "UsersDifference"}
 
 // RedactStatus hides, in place, all text in a cluster's status and its nodes' reports that shownFields does not list.
 // st may be nil.
 func RedactStatus(st *control.ClusterStatus, reports []stats.NodeReport) {
-	hideText(reflect.ValueOf(st))
-	hideText(reflect.ValueOf(reports))
+	hideText(reflect.ValueOf(st), false)
+	hideText(reflect.ValueOf(reports), false)
 }
 
 // hideText hides the text that can be reached from v through exported fields, which are those that JSON encodes.
-func hideText(v reflect.Value) {
+// isMessage is set if v belongs to one of the messageFields.
+func hideText(v reflect.Value, isMessage bool) {
 	switch v.Kind() {
 	case reflect.String:
-		if v.Len() > 0 {
+		if isMessage {
+			v.SetString(stats.RedactMessage(v.String()))
+		} else if v.Len() > 0 {
 			v.SetString(stats.HiddenValue)
 		}
 	case reflect.Pointer:
-		hideText(v.Elem())
+		hideText(v.Elem(), isMessage)
 	case reflect.Struct:
 		for field, value := range v.Fields() {
 			if field.IsExported() && !slices.Contains(shownFields[v.Type()], field.Name) {
-				hideText(value)
+				hideText(value, slices.Contains(messageFields, field.Name))
 			}
 		}
 	case reflect.Slice, reflect.Array:
@@ -87,7 +94,7 @@ func hideText(v reflect.Value) {
 			v.SetZero()
 		}
 		for i := range v.Len() {
-			hideText(v.Index(i))
+			hideText(v.Index(i), isMessage)
 		}
 	case reflect.Map:
 		if v.Type() != reflect.TypeFor[map[int]int64]() {

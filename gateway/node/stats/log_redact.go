@@ -15,13 +15,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 )
 
 // shownAttrs lists the log attributes whose text is always a name of a node, an address, a path or a constant.
 var shownAttrs = strings.Fields(`action actor addr address alert at change client dir directory downstream file from
 	kind master missing modified name node nodes outcome part peer placement_reason primary remote replica replicas
 	restore_to setting severity source status stop_with to transaction`)
+
+// messageAttrs lists the log attributes that hold a message, whose fixed phrases are shown.
+var messageAttrs = []string{"error", "reason"}
 
 // shownMessages lists the log messages whose attributes are all shown, because their errors and details describe only
 // the state of the cluster.
@@ -63,6 +65,8 @@ func redactAttr(a slog.Attr) string {
 	switch kind, v := a.Value.Kind(), reflect.ValueOf(a.Value.Any()); {
 	case kind == slog.KindString && a.Key == "stack":
 		return callArguments.ReplaceAllString(a.Value.String(), "(...)")
+	case kind == slog.KindString && slices.Contains(messageAttrs, a.Key):
+		return RedactMessage(truncate(a.Value.String()))
 	case kind == slog.KindBool, kind == slog.KindTime, v.CanInt(), v.CanUint(), v.CanFloat():
 		return a.Value.String()
 	}
@@ -71,25 +75,22 @@ func redactAttr(a slog.Attr) string {
 
 // shownErrors lists errors whose text is a constant.
 var shownErrors = []error{
-	context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, net.ErrClosed, io.EOF, io.ErrUnexpectedEOF,
+	context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, net.ErrClosed, io.ErrUnexpectedEOF,
 }
 
-// redactError returns only the cause of err, if that comes from the operating system or the Go runtime. Any other part
-// of an error may quote a key, a value or a URL.
+// redactError returns only the fixed phrases of err, because any other part may quote a key, a value or a URL.
 func redactError(err error) string {
 	if runtimeErr, ok := errors.AsType[runtime.Error](err); ok {
 		return runtimeErr.Error()
 	}
-	if errno, ok := errors.AsType[syscall.Errno](err); ok {
-		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-			return fmt.Sprintf("%s: %s: %v", HiddenValue, pathErr.Op, errno)
-		}
-		return fmt.Sprintf("%s: %v", HiddenValue, errno)
-	}
-	for _, cause := range shownErrors {
-		if errors.Is(err, cause) {
-			return fmt.Sprintf("%s: %v", HiddenValue, cause)
+	text := RedactMessage(truncate(err.Error()))
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		if before, ok := strings.CutSuffix(text, HiddenValue+": "+pathErr.Err.Error()); ok {
+			return fmt.Sprintf("%s%s: %s: %v", before, HiddenValue, pathErr.Op, pathErr.Err)
 		}
 	}
-	return HiddenValue
+	if errors.Is(err, io.EOF) { // A single word is not a phrase.
+		return text + ": EOF"
+	}
+	return text
 }

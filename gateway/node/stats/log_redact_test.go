@@ -46,3 +46,18 @@ func TestRedactedLogHidesMessagesOfLibraries(t *testing.T) {
 		t.Errorf("got %s, %v", got, err)
 	}
 }
+
+func TestRedactMessage(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                             "",
+		" canary, canary.":             "(hidden)",
+		"n2: the node has lost quorum": "(hidden): the node has lost quorum",
+		"cannot read the archive: open /canary: broken pipe": "cannot read the archive: (hidden): broken pipe",
+		`"a the node has lost quorum b" is unavailable`:      "(hidden) is unavailable",
+		"is unavailable-canary":                              "(hidden)",
+	} {
+		if got := RedactMessage(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
