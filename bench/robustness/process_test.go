@@ -206,10 +206,11 @@ func TestSettingsFromEnvironment(t *testing.T) {
 }
 
 func TestHelp(t *testing.T) {
-	first := []string{"--bind", "--port", "--requirepass", "--maxclients", "--log-level", "node --help"}
+	first := []string{"--bind", "--port", "--requirepass", "--dir", "--join", "node --help"}
 	for _, c := range []struct{ args, flags []string }{
 		{[]string{"--help"}, first},
-		{[]string{"node", "--help"}, append(first[:5:5], "--shards", "--enable-debug-command")},
+		{[]string{"node", "--help"}, append(first[:5:5], "--maxclients", "--log-level", "--shards",
+			"--enable-debug-command")},
 	} {
 		args, flags := c.args, c.flags
 		p := launch(t, nil, args...)

@@ -21,14 +21,14 @@ func TestBackupFile(t *testing.T) {
 	node.expect("OK", "SET", "a", "1")
 	expectText(t, "Saved 1 key", "backup", file, "--port", node.port)
 	node.expect("OK", "SET", "b", "1")
-	expectText(t, "Saved 2 keys", "backup", file, "--port", node.port)
+	expectText(t, "Saved 2 keys", "backup", file, "--yes", "--port", node.port)
 	expectText(t, "--backup-url", "backup", dir, "--port", node.port)
 	expectText(t, "not a regular file", "backup", os.DevNull, "--port", node.port)
 	expectText(t, "did you mean `troupe backup verify`", "backup", "verfy", dir)
 	expectText(t, "did you mean `troupe backup list`", "backup", "lst", "--port", node.port)
 	t.Chdir(dir)
 	expectText(t, "`troupe cluster status ", "backup", "status", "--port", node.port)
-	expectText(t, "rejected the password", "backup", file, "--port", node.port, "--pass", "wrong")
+	expectText(t, "rejected the password", "backup", file, "--yes", "--port", node.port, "--pass", "wrong")
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 		t.Errorf("the directory has %v (%v)", entries, err)
 	}
@@ -36,13 +36,13 @@ func TestBackupFile(t *testing.T) {
 	node.expect("1", "DEL", "a")
 	node.restore("Added 1 key", file, "--merge")
 	empty := newTestNode(t, 3, nil)
-	expectText(t, "the cluster is empty", "backup", file, "--port", empty.port)
+	expectText(t, "the cluster is empty", "backup", file, "--yes", "--port", empty.port)
 	empty.restore("Restored 2 keys", file)
 	other := filepath.Join(dir, "identity")
 	if err := os.WriteFile(other, []byte("something else"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	expectText(t, "is not an RDB file", "backup", other, "--port", node.port)
+	expectText(t, "is not an RDB file", "backup", other, "--yes", "--port", node.port)
 }
 
 // failBackup runs `troupe backup` against a fake node that fails to take a snapshot, and returns the command's error.

@@ -48,6 +48,7 @@ func BenchCommand() *cobra.Command {
 	var host string
 	var port int
 	var addrs []string
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:         "bench",
 		Short:       "Benchmark a server or cluster, optionally against Redis",
@@ -76,6 +77,11 @@ func BenchCommand() *cobra.Command {
 			if cfg.RTT > 0 && !delay.Active() {
 				return rerunWithDelay(cmd.Context(), cfg.Launch.Program, cfg.RTT)
 			}
+			for _, path := range []string{cfg.Out, cfg.Chart} {
+				if err := confirmer.ConfirmReplace(cmd, path); err != nil {
+					return err
+				}
+			}
 			return load.Run(cmd.Context(), cfg, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
@@ -90,6 +96,8 @@ func BenchCommand() *cobra.Command {
 	roundFlags(f, &cfg)
 	memoryFlags(f, &cfg)
 	watchFlags(f, &cfg)
+	confirmer.AddFlag(cmd, nil)
+	cli.SetSection(f, "Reports", "yes")
 	cmd.AddCommand(benchLoopsCommand())
 	return cmd
 }

@@ -73,10 +73,19 @@ func CertCommand() *cobra.Command {
 
 var hostName = regexp.MustCompile(`^(\*\.)?\w[\w.-]*$`)
 
+// guessedCommands holds words that a user is likely to try as subcommands. As a HOST, they would renew all
+// certificates.
+var guessedCommands = strings.Fields("add check create generate help info init list ls new renew revoke rotate show " +
+	"status verify")
+
 // checkNames rejects names that are invalid in a certificate or whose directories would collide.
 func checkNames(out string, hosts, clients []string) error {
 	names := slices.Clone(clients)
 	for _, list := range hosts {
+		if slices.Contains(guessedCommands, list) {
+			return fmt.Errorf("%q is not a command; see `troupe cert --help`. For a node with this name, add its "+
+				"address, as in %[1]s,127.0.0.1", list)
+		}
 		names = append(names, strings.Split(list, ",")...)
 	}
 	for _, name := range names {

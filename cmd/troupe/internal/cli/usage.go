@@ -30,9 +30,7 @@ func SetSection(f *pflag.FlagSet, name string, flags ...string) {
 }
 
 // commonFlags lists the flags that `troupe --help` shows, with the most used first.
-var commonFlags = []string{
-	"port", "bind", "requirepass", "maxclients", "dir", "join", "bootstrap-expect", "advertise", "log-level", "version",
-}
+var commonFlags = []string{"port", "bind", "requirepass", "dir", "join"}
 
 // Help layout, in columns. Lines longer than maxHelpWidth are hard to read.
 const (
@@ -43,17 +41,26 @@ const (
 // showRootHelp prints the help of `troupe` itself, which must fit a 24-line terminal.
 func showRootHelp(out io.Writer, cmd *cobra.Command) {
 	style := terminal.StyleOf(out)
-	fmt.Fprintf(out, "%s\n\n", style.Bold("Troupe: a distributed, Redis-compatible data store."))
+	fmt.Fprintf(out, "%s\n", style.Bold("Troupe: a distributed, Redis-compatible data store."))
 	program := terminal.Program()
 	for _, l := range [][2]string{
 		{" [redis.conf]", "start a node; local nodes form a cluster"},
 		{" dev", "start a local development cluster"},
 		{" cluster status", "show cluster health (see cluster --help)"},
+		{" top", "show live cluster activity"},
+		{" backup", "save an RDB file, or inspect backups"},
+		{" restore", "restore a backup, or undo a flush"},
+		{" standby", "follow another cluster's backups"},
+		{" import", "import data from Redis"},
+		{" repair", "salvage a corrupt data directory"},
+		{" cert", "create and rotate TLS certificates"},
+		{" metrics", "print a dashboard or alerting rules"},
+		{" diagnose", "collect an archive for a bug report"},
+		{" version", "print the version"},
 		{" bench --peer", "benchmark a node against redis-server"},
 	} {
 		fmt.Fprintf(out, "  %s%s\n", style.Bold(fmt.Sprintf("%-*s", len(program)+17, program+l[0])), l[1])
 	}
-	fmt.Fprintln(out, "  Also: backup, restore, standby, import, cert, repair, metrics, top, diagnose")
 	fmt.Fprintf(out, "\n%s\n", style.Bold("Common node flags (or environment variables, such as TROUPE_PORT)"))
 	for _, name := range commonFlags {
 		if f := cmd.Flags().Lookup(name); f != nil {
@@ -63,7 +70,7 @@ func showRootHelp(out io.Writer, cmd *cobra.Command) {
 				flagColumn-2, strings.TrimSpace("--"+name+" "+placeholder), usage+DefaultSuffix(f))
 		}
 	}
-	fmt.Fprintf(out, "\nAll flags and multi-machine setup: %s\n", style.Bold(program+" node --help"))
+	fmt.Fprintf(out, "All flags and multi-machine setup: %s\n", style.Bold(program+" node --help"))
 }
 
 // ShowHelp implements --help for every command.

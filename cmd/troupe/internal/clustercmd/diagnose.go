@@ -34,6 +34,7 @@ const maxDiagnosedAtOnce = 8
 // DiagnoseCommand returns `troupe diagnose`.
 func DiagnoseCommand() *cobra.Command {
 	d := &diagnosis{}
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "diagnose [FILE]",
 		Short: "Collect an archive for a bug report",
@@ -51,11 +52,18 @@ func DiagnoseCommand() *cobra.Command {
 			if len(args) == 0 {
 				return d.run(c, d.name()+".tar.gz")
 			}
+			if err := cli.RequireFileName(args[0], ".tar.gz"); err != nil {
+				return err
+			}
+			if err := confirmer.ConfirmReplace(c, args[0]); err != nil {
+				return err
+			}
 			return d.run(c, args[0])
 		},
 	}
 	cmd.Flags().DurationVar(&d.cpuProfile, "cpu-profile", 5*time.Second, fmt.Sprintf(
 		"`duration` of each node's CPU profile, in whole seconds up to %v; 0 takes none", diagnostics.MaxCPUProfile))
+	confirmer.AddFlag(cmd, nil)
 	d.node.AddFlags(cmd.Flags())
 	return cmd
 }

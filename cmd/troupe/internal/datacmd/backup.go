@@ -10,7 +10,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -31,13 +30,14 @@ const backupStatusInterval = 5 * time.Second
 // BackupCommand returns `troupe backup`.
 func BackupCommand() *cobra.Command {
 	node, b := &cli.NodeClient{}, backupRun{}
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Save the cluster to an RDB file, or inspect a continuous backup",
 		Long: "Saves the keys and functions of all nodes at one point in time to the local RDB file FILE, which " +
-			"redis-server can read. The cluster stays online. An existing RDB file is replaced only once the new " +
-			"one has been verified, and never loses its keys to an empty backup. The node that you connect to needs " +
-			"free disk space for twice the size of the data.\n\n" +
+			"redis-server can read. The cluster stays online. An existing RDB file is replaced only after " +
+			"confirmation and once the new one has been verified, and never loses its keys to an empty backup. The " +
+			"node that you connect to needs free disk space for twice the size of the data.\n\n" +
 			"For regular backups, give the nodes --backup-url instead. They then back up continuously, and the " +
 			"commands below inspect their archive.",
 		Example: "  troupe backup dump.rdb\n  troupe backup list /mnt/backups",
@@ -47,15 +47,18 @@ func BackupCommand() *cobra.Command {
 			switch {
 			case len(args) == 0:
 				return &cli.UsageError{Cmd: c, Text: "backup: expected FILE or a command"}
-			case len(args) == 1 && slices.Contains(guessedBackupCommands, args[0]):
+			case len(args) > 1 || isMistypedCommand(c, args[0]):
+				return cli.ArgsError(c, args)
+			case cli.IsBareWord(args[0]):
 				return fmt.Errorf("backup: %q is not a command; `troupe cluster status` shows the state of "+
 					"continuous backup, and `troupe backup --help` lists the commands. To save the cluster to a file "+
 					"with this name, pass ./%[1]s", args[0])
-			case len(args) > 1 || isMistypedCommand(args[0]):
-				return cli.ArgsError(c, args)
 			case isArchiveURL(args[0]):
 				return fmt.Errorf("%s is not a file; pass the name of an RDB file, or give the nodes --backup-url "+
 					"for a continuous backup", terminal.Quote(args[0]))
+			}
+			if err := confirmer.ConfirmReplace(c, args[0]); err != nil {
+				return err
 			}
 			b.importRun = newImportRun(c, node)
 			return b.run(args[0])
@@ -63,21 +66,20 @@ func BackupCommand() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&b.forValkey, "valkey", false,
 		"write the file for Valkey 9.1, which has its own format for hash fields that expire")
+	confirmer.AddFlag(cmd)
 	node.AddFlags(cmd.Flags())
 	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupTakeOverCommand(), backupAllowWritesCommand(),
 		backupPruneCommand())
 	return cmd
 }
 
-// guessedBackupCommands holds words that a user is likely to try as subcommands of `troupe backup`. They are refused as
-// file names, because the user would unknowingly write all keys to the current directory.
-var guessedBackupCommands = []string{
-	"status", "info", "show", "check", "help", "start", "stop", "cancel", "enable", "disable", "create", "restore",
-}
-
-// isMistypedCommand reports whether the argument of `troupe backup` is more likely a subcommand than a file.
-func isMistypedCommand(arg string) bool {
-	return !strings.ContainsAny(arg, "./") && terminal.Closest(arg, []string{"list", "verify"}) != ""
+// isMistypedCommand reports whether the argument of `troupe backup` resembles one of its subcommands.
+func isMistypedCommand(cmd *cobra.Command, arg string) bool {
+	var names []string
+	for _, sub := range cmd.Commands() {
+		names = append(names, sub.Name())
+	}
+	return cli.IsBareWord(arg) && terminal.Closest(arg, names) != ""
 }
 
 // backupRun holds the state of `troupe backup`.

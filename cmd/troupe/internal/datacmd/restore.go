@@ -35,6 +35,7 @@ type restoreRun struct {
 	settings    bool
 	memoryLimit memoryLimit
 	confirm     func(warning string) error
+	confirmFile func(path string) error
 }
 
 // RestoreCommand returns `troupe restore`.
@@ -61,6 +62,7 @@ func RestoreCommand() *cobra.Command {
 			defer node.Close()
 			r.importRun = newImportRun(c, node)
 			r.confirm = func(warning string) error { return confirmer.Confirm(c, warning) }
+			r.confirmFile = func(path string) error { return confirmer.ConfirmReplace(c, path) }
 			err := r.run(args[0])
 			if err == nil && r.dryRun {
 				r.printf("This was a dry run, so nothing was changed.")
@@ -257,11 +259,20 @@ func (r *restoreRun) printLosses(l *restore.Losses) {
 }
 
 func (r *restoreRun) toFile(h *restore.History, m *archive.Manifest) error {
+	if err := cli.RequireFileName(r.to, ".rdb"); err != nil {
+		return fmt.Errorf("--to: %w", err)
+	}
 	if r.dryRun {
 		contents, err := r.writePoint(h, m, restore.Discard{}, "")
 		if err == nil {
 			r.printf("Would save %s to %s.", cli.FormatKeys(contents.Keys), r.to)
 		}
+		if err == nil && cli.PathExists(r.to) {
+			r.printf("That file exists, and would be replaced.")
+		}
+		return err
+	}
+	if err := r.confirmFile(r.to); err != nil {
 		return err
 	}
 	var contents restore.Contents
