@@ -16,7 +16,7 @@ func (n *Node) newStandby(cfg *Config, log *slog.Logger) *standby.Service {
 		Clock: srv.Clock, Logger: log, Topology: srv.Topology, Scripts: srv.Scripts, Log: srv.Log, Peers: n.peers,
 		Admission: srv.Admission, Lease: srv.Lease, Membership: &n.membership, State: n.UpstreamState,
 		MemoryBytes: info.MachineBytes(), OpenStore: cfg.OpenStore, TempFile: n.snapshots.TempFile,
-		CallProgram: srv.CallProgram, Backups: n.Archiver,
+		CallProgram: srv.CallProgram, Backups: n.Archiver, OwnState: n.archivedState,
 		ChangeKeyPattern: func(ctx context.Context, pattern string, add bool) error {
 			return cluster.ChangeKeyPattern(ctx, srv, pattern, add)
 		},

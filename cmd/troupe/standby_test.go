@@ -46,8 +46,17 @@ func TestStandbyCommands(t *testing.T) {
 	servertest.Dial(t, node).Expect("APPEND k w", ":2")
 	expect("will be replaced(.|\n)*--yes", "standby", "start", dir)
 	expect("Clients can read", "standby", "start", dir, "--yes")
-	expect("now owns the archive(.|\n)*no backups until", "standby", "promote", "--yes")
-	servertest.Dial(t, node).Expect("GET k", `"v"`)
+	expect("error: .*is a standby", "restore", dir, "--merge")
+	source.Expect("ACL SETUSER app on >secret +@all ~*", "+OK")
+	source.Expect("CONFIG SET maxmemory-policy allkeys-lru", "+OK")
+	source.Expect("SET k w", "+OK")
+	awaitOutput(t, fmt.Sprint("troupe standby status --port ", node.Addr().Port), "allkeys-lru there, the default here")
+	expect(`app \(missing here\)`, "standby", "status")
+	expect("^Promoted(.|\n)*now owns the archive(.|\n)*no backups until", "standby", "promote", "--yes", "--users",
+		"--settings")
+	promoted := servertest.Dial(t, node)
+	promoted.Expect("AUTH app secret", "+OK")
+	promoted.Match("CONFIG GET maxmemory-policy", "allkeys-lru")
 
 	source.Do("SET k late") // The source reads the archive once it fails to add this change.
 	status := fmt.Sprint("troupe cluster status --port ", sourceNode.Addr().Port)

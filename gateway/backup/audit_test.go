@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/backup/archiver"
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
 	"github.com/troupedb/troupe/shard/storage/archive"
@@ -43,6 +44,7 @@ func (f *fixture) expectRepair(object, key string) {
 
 // TestAudit deletes or truncates an object of each kind after an audit has found it intact.
 func TestAudit(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const auditTime = 3*time.Minute + 10*time.Second

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/sequences"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/gateway/backup/standby"
 	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
@@ -69,12 +70,13 @@ func TestEveryCommand(t *testing.T) {
 
 func TestStartIsRefused(t *testing.T) {
 	f := newStandbyFixture(t)
-	f.standby.Expect("ACL SETUSER reader on nopass +@all %R~* ~app:* (~* +strlen)", "+OK")
+	f.standby.Expect("ACL SETUSER reader on nopass +@all -acl %R~* ~app:* (~* +strlen)", "+OK")
 	reader := servertest.Dial(t, f.node)
 	reader.Expect("AUTH reader x", "+OK")
 	for _, action := range []string{"START /archive", "PROMOTE", "RESET"} {
 		reader.Match("TROUPE STANDBY "+action, "^-NOPERM .* write all keys")
 	}
+	reader.Match("TROUPE STANDBY COMPARE", "^-NOPERM")
 	f.standby.Match("TROUPE STANDBY PROMOTE", "not a standby")
 	f.store.down.Store(true)
 	f.standby.Match("TROUPE STANDBY START /archive", "cannot read the archive")
@@ -167,6 +169,7 @@ func TestPromoteWithoutStore(t *testing.T) {
 	slowtest.BeforeMerge(t)
 	f := newStandbyFixture(t)
 	f.start()
+	f.standby.Match("TROUPE STANDBY COMPARE", "users")
 	f.store.down.Store(true)
 	f.awaitProblem(stats.StandbyFollowing, errUnreachable.Error())
 	served := f.status().Point
@@ -175,6 +178,9 @@ func TestPromoteWithoutStore(t *testing.T) {
 		t.Errorf("promotion = %+v, want the point %v", p, served)
 	}
 	f.standby.Expect("INCR mark", ":2")
+	if states := decode[standby.States](t, f.standby.Do("TROUPE STANDBY COMPARE")); len(states.Source.Users) == 0 {
+		t.Error("the source's users were lost with the store")
+	}
 }
 
 func TestWhileLoading(t *testing.T) {

@@ -27,7 +27,7 @@ func TestStandbyAlerts(t *testing.T) {
 		c.standby.URL = "/b"
 		for i := range cluster.Nodes { // A standby has its source's backup-url, but raises no alert about that.
 			cluster.Nodes[i].Vitals.Standby = &c.standby
-			cluster.Nodes[i].Vitals.Backup = &stats.Backup{URL: "/b", State: stats.BackupFenced}
+			cluster.Nodes[i].Vitals.Backup = &stats.Backup{URL: "/b", State: stats.BackupBehind}
 		}
 		found := Evaluate(cluster)
 		if f := found[0]; len(found) != 1 || f.Name != c.alert || !strings.Contains(f.Summary+" "+f.Detail, c.text) {

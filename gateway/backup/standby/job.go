@@ -278,7 +278,8 @@ func (j *job) reportSuccess() {
 		if r.Problem != "" {
 			j.node.Logger.Info("standby is following the archive again")
 		}
-		*r = report{Standby: j.id, Point: j.cursor.Manifest.Time, Interval: j.cursor.Manifest.Interval}
+		m := j.cursor.Manifest
+		*r = report{Standby: j.id, Point: m.Time, Interval: m.Interval, State: m.State}
 	})
 }
 

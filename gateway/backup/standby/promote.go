@@ -85,6 +85,9 @@ func (j *job) promote(ctx context.Context, o PromoteOptions) (incomplete string,
 			return "", err
 		}
 	}
+	if incomplete == "" {
+		_ = j.readState(ctx, j.id, j.cursor.Manifest.State) // The node otherwise keeps that of an earlier point.
+	}
 	p := j.shards.served()
 	p.Standby, p.Content, p.Nonce = j.id, promoted, nonce()
 	if o.Drill {
@@ -138,7 +141,7 @@ func (j *job) catchUp(ctx context.Context) (incomplete string, _ error) {
 	}
 }
 
-const forceAdvice = "To promote the standby at its current point, run `troupe standby promote --force`"
+const forceAdvice = "To promote the standby at its current point, repeat the command with --force"
 
 // refuseIfReloadable returns an error if the leader's job is going to load a later point.
 func (j *job) refuseIfReloadable(ctx context.Context, reason reloadError) error {

@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/gateway/node/upstreamstate"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -45,6 +46,8 @@ type Options struct {
 	TempFile  func() (vfs.Handle, error)
 	// CallProgram runs one of Programs as a saga, and returns its reply. An error reply is a reply.Error.
 	CallProgram func(ctx context.Context, name string, args ...[]byte) (reply.Value, error)
+	// OwnState returns this cluster's users and settings.
+	OwnState func() *archive.State
 	// ChangeKeyPattern adds or removes one of the cluster's key patterns.
 	ChangeKeyPattern func(ctx context.Context, pattern string, add bool) error
 }
@@ -52,22 +55,25 @@ type Options struct {
 // Service is a node's part in a standby. It runs the job while the node leads the catalog, and carries out the requests
 // of operators. It is safe for concurrent use.
 type Service struct {
-	node    Options
-	ctx     context.Context // cancelled when the node stops
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	changed chan struct{}
-	report  atomic.Pointer[report] // the latest one, from this node's job or from the leader
+	node        Options
+	ctx         context.Context // cancelled when the node stops
+	cancel      context.CancelFunc
+	running     sync.WaitGroup
+	changed     chan struct{}
+	report      atomic.Pointer[report] // the latest one, from this node's job or from the leader
+	reported    chan struct{}          // wakes keepState
+	sourceState atomic.Pointer[sourceState]
 }
 
 // report is what a job tells all nodes about the standby.
 type report struct {
-	Standby  string        `json:"standby"` // see position
-	Point    time.Time     `json:"point,omitzero"`
-	Interval time.Duration `json:"interval,omitempty"` // see archive.Manifest.Interval
-	Stopped  bool          `json:"stopped,omitempty"`
-	Progress string        `json:"progress,omitempty"`
-	Problem  string        `json:"problem,omitempty"`
+	Standby  string           `json:"standby"` // see position
+	Point    time.Time        `json:"point,omitzero"`
+	Interval time.Duration    `json:"interval,omitempty"` // see archive.Manifest.Interval
+	State    archive.StateRef `json:"state,omitzero"`
+	Stopped  bool             `json:"stopped,omitempty"`
+	Progress string           `json:"progress,omitempty"`
+	Problem  string           `json:"problem,omitempty"`
 }
 
 // topic is the peer topic of reports, which are JSON.
@@ -84,7 +90,7 @@ const (
 
 // New returns a node's Service. It must be called before peer connections are opened, and the caller must call Stop.
 func New(o Options) *Service {
-	s := &Service{node: o, changed: make(chan struct{}, 1)}
+	s := &Service{node: o, changed: make(chan struct{}, 1), reported: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.report.Store(&report{})
 	o.Peers.Listen(topic, s.handleReport)
@@ -92,7 +98,10 @@ func New(o Options) *Service {
 }
 
 // Start makes the Service act on the catalog's record. Call it once the node is serving.
-func (s *Service) Start() { s.running.Go(s.supervise) }
+func (s *Service) Start() {
+	s.running.Go(s.supervise)
+	s.running.Go(s.keepState)
+}
 
 // Stop stops this node's job. The cluster remains a standby.
 func (s *Service) Stop() {
@@ -101,9 +110,11 @@ func (s *Service) Stop() {
 }
 
 // Changed notifies the Service that the catalog's record or the topology has changed. It does not block.
-func (s *Service) Changed() {
+func (s *Service) Changed() { wake(s.changed) }
+
+func wake(c chan<- struct{}) {
 	select {
-	case s.changed <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -173,6 +184,7 @@ func (s *Service) lead(t term) {
 		}
 		if r := s.report.Load(); r != sent || time.Since(sentAt) >= reportInterval {
 			sent, sentAt = r, time.Now()
+			wake(s.reported)
 			text, _ := json.Marshal(r) // The encoding of a report cannot fail.
 			for _, n := range s.node.Peers.Peers() {
 				s.node.Peers.Send(n, topic, text)
@@ -188,6 +200,7 @@ func (s *Service) handleReport(from topology.MemberNumber, content []byte, respo
 	}
 	if from == s.node.Topology.Load().Leader {
 		s.report.Store(r)
+		wake(s.reported)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ var troupeHelpLines = []string{
 	"    Restarts the cluster from the surviving nodes after a permanent loss of quorum.",
 	"RESUME <name> [YES]",
 	"    Lets a node that has lost data join without the replica that it is waiting for. YES is required.",
-	"STANDBY START <url> [REPLACE] | STATUS | PROMOTE [FORCE] [DRILL] | RESET",
+	"STANDBY START <url> [REPLACE] | STATUS | COMPARE | PROMOTE [FORCE] [DRILL] | RESET",
 	"    Runs a step of `troupe standby` and returns the result as JSON. REPLACE and RESET delete all keys.",
 	"STATUS",
 	"    Returns the status of nodes, shards and moves as JSON.",

@@ -31,13 +31,20 @@ var troupeStandbySpec = command.Spec{
 	},
 }
 
-// troupeStandby implements TROUPE STANDBY. PROMOTE replies with a standby.Promotion as JSON, and the other actions with
-// a stats.Standby, which is null unless the cluster is a standby.
+// troupeStandby implements TROUPE STANDBY. PROMOTE replies with a standby.Promotion as JSON, COMPARE with
+// standby.States, and the other actions with a stats.Standby, which is null unless the cluster is a standby.
 func (h *handlers) troupeStandby(s *session.Session, r *session.LocalCall) {
 	var action func(context.Context) (any, error)
 	switch n := len(r.Args); {
 	case n == 3 && handler.ArgIs(r, 2, "status"):
 		action = func(context.Context) (any, error) { return h.standby.Stats(), nil }
+	case n == 3 && handler.ArgIs(r, 2, "compare"):
+		if !s.User.MayRun(s.Server.Table.Find("acl|list"), nil) {
+			r.Out.Error(reply.Error("NOPERM User " + s.User.Name + " may not see the users of a standby's source. " +
+				"That requires permission to run ACL LIST."))
+			return
+		}
+		action = func(ctx context.Context) (any, error) { return h.standby.States(ctx) }
 	case !s.User.ScopeOf(r.Cmd).MayWriteAll():
 		r.Out.Error(reply.Error("NOPERM User " + s.User.Name + " may not start, promote or reset a standby. That " +
 			"requires permission to write all keys."))

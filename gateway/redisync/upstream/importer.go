@@ -133,8 +133,7 @@ func (im *Importer) Offset() (sum int64) {
 func (im *Importer) current() *admission.Upstream { return im.State.Load().Import() }
 
 // ErrStandby is the error for a request that a standby cannot serve.
-var ErrStandby = errors.New("the cluster is a standby; see `troupe standby status`, or make it writable with " +
-	"`troupe standby promote`")
+var ErrStandby = errors.New("the cluster is a standby; see `troupe standby status`")
 
 var errSuperseded = errors.New("the cluster refuses writes because its standby has been promoted; see " +
 	"`troupe cluster status`")

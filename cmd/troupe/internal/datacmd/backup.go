@@ -66,7 +66,7 @@ func BackupCommand() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&b.forValkey, "valkey", false,
 		"write the file for Valkey 9.1, which has its own format for hash fields that expire")
-	confirmer.AddFlag(cmd)
+	confirmer.AddFlag(cmd, node)
 	node.AddFlags(cmd.Flags())
 	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupTakeOverCommand(), backupAllowWritesCommand(),
 		backupPruneCommand())

@@ -165,7 +165,10 @@ func (r *restoreRun) apply(contents *restore.Contents, path string) error {
 	if !r.users {
 		return nil
 	}
-	return r.restoreUsers(state.Users)
+	if err := r.restoreUsers(state.Users); err != nil {
+		return errors.Join(err, errUsersIncomplete)
+	}
+	return nil
 }
 
 // choosePoint opens an archive and finds the point that --at selects.
@@ -290,10 +293,16 @@ var errNotEmpty = errors.New("nothing was restored, because the cluster is not e
 	"the keys that it lacks, --replace to discard its keys, or --to FILE to get an RDB file from an archive, or " +
 	"restore into a new cluster")
 
+var errRestoreToStandby = errors.New("nothing was restored, because the cluster is a standby; restore into its " +
+	"source, whose changes it follows")
+
 // checkCluster fails if the flags do not allow for the cluster's keys, or if the user does not agree to losing them. It
 // runs before the long work, so that nobody has to wait for a refusal or a question.
 func (r *restoreRun) checkCluster() error {
 	// A user who may not see the status gets the node's refusal later.
+	if st, err := r.node.Status(); err == nil && st.Standby != nil && !r.dryRun {
+		return errRestoreToStandby
+	}
 	if st, err := r.call("STATUS"); err == nil && st.Phase == phases.Failed && (!r.replace || r.keyByKey()) {
 		return errors.New(describeImport(&st))
 	}

@@ -79,6 +79,9 @@ func (m *mergeRun) apply(path string) error {
 	case errors.Is(err, errClusterFull):
 		return fmt.Errorf("%w\nThe merge is incomplete. Raise maxmemory, add nodes or delete keys, and then run "+
 			"the same command again", err)
+	case err != nil && strings.Contains(err.Error(), "READONLY"): // The node's error arrives as text.
+		return fmt.Errorf("%w\nThe merge is incomplete, because the cluster accepts no writes. To see why, run "+
+			"`troupe cluster status`", err)
 	case err != nil:
 		return fmt.Errorf("%w\nThe merge is incomplete. Run the same command again to finish it", err)
 	}

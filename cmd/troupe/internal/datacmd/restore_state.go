@@ -107,7 +107,7 @@ func (r *restoreRun) restoreUsers(lines [][]byte) error {
 			continue
 		}
 		if _, err := r.node.Call(slices.Concat([]string{"ACL", "SETUSER", u.name, "reset"}, u.rules)...); err != nil {
-			return errors.Join(fmt.Errorf("cannot restore user %s: %w", suggest.Quote(u.name), err), errUsersIncomplete)
+			return fmt.Errorf("cannot restore user %s: %w", suggest.Quote(u.name), err)
 		}
 	}
 	if r.dryRun {

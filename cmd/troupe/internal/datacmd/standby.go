@@ -107,6 +107,7 @@ func awaitStandby(r *importRun) error {
 			return errors.New(describeStandby(st))
 		case st.Phase == stats.StandbyFollowing && !st.Point.IsZero():
 			r.printf("%s Clients can read.", describeStandby(st))
+			r.compareWithSource()
 			return nil
 		case st.Problem != "" && st.Problem != shownProblem:
 			r.printf("Waiting, because %s.", st.Problem)
@@ -150,8 +151,9 @@ func standbyStatusCommand(node *cli.NodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the standby's restore point and lag",
-		Long: "Shows the restore point that the standby serves, and its age. Exits with an error if the cluster is " +
-			"not a standby, has stopped following, or cannot get the next point.",
+		Long: "Shows the restore point that the standby serves, its age, and the users and settings that differ " +
+			"from the source's. Exits with an error if the cluster is not a standby, has stopped following, or " +
+			"cannot get the next point.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.Close()
@@ -161,10 +163,15 @@ func standbyStatusCommand(node *cli.NodeClient) *cobra.Command {
 				return err
 			case st == nil:
 				return errNotStandby
-			case st.Problem != "":
+			}
+			r := newImportRun(c, node)
+			if st.Phase != stats.StandbyLoading {
+				defer r.compareWithSource()
+			}
+			if st.Problem != "" {
 				return errors.New(describeStandby(st))
 			}
-			newImportRun(c, node).printf("%s", describeStandby(st))
+			r.printf("%s", describeStandby(st))
 			return nil
 		},
 	}

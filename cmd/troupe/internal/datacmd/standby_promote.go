@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 type promoteRun struct {
 	*importRun
 	standby.PromoteOptions
+	users, settings bool
 }
 
 func standbyPromoteCommand(node *cli.NodeClient) *cobra.Command {
@@ -37,6 +39,9 @@ func standbyPromoteCommand(node *cli.NodeClient) *cobra.Command {
 			if err != nil || st == nil {
 				return cmp.Or(err, errNotStandby)
 			}
+			if err := r.checkState(); err != nil {
+				return err
+			}
 			if warning := promotionWarning(st); warning != "" && !r.Drill {
 				if err := confirmer.Confirm(c, warning); err != nil {
 					return err
@@ -48,6 +53,9 @@ func standbyPromoteCommand(node *cli.NodeClient) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&r.Force, "force", false, "keep the current restore point, without applying later ones")
 	f.BoolVar(&r.Drill, "drill", false, "write nothing to the archive, so that the source is not affected")
+	f.BoolVar(&r.users, "users", false, "also adopt the source's users and their passwords; other users are kept")
+	f.BoolVar(&r.settings, "settings", false, "also adopt the settings that the source has changed, except backup-*, "+
+		"passwords, and those that depend on the cluster's size or network")
 	confirmer.AddFlag(cmd, node)
 	return cmd
 }
@@ -84,7 +92,54 @@ func (r *promoteRun) promote() error {
 		return err
 	}
 	r.describe(result)
+	if err := r.adoptState(); err != nil {
+		return fmt.Errorf("the cluster has been promoted, but lacks some of the source's users or settings: %w",
+			printable(err))
+	}
 	return nil
+}
+
+// checkState fails if --users or --settings cannot be carried out, and warns of the differences that they do not cover.
+func (r *promoteRun) checkState() error {
+	states, err := callStandby[standby.States](r.node, "COMPARE")
+	if err != nil {
+		if r.users || r.settings {
+			return fmt.Errorf("nothing was promoted; leave out --users and --settings, because %w", err)
+		}
+		r.printf("Users and settings were not compared: %v", err)
+		return nil
+	}
+	if r.users {
+		states.Source.Users = nil
+	}
+	if r.settings {
+		for name := range states.Source.Settings {
+			delete(states.Own.Settings, name)
+		}
+		states.Source.Settings = nil
+	}
+	r.printDifferences(states)
+	return nil
+}
+
+// adoptState applies --users and --settings. It reads the state again, because the promotion may have applied more
+// points.
+func (r *promoteRun) adoptState() error {
+	if !r.users && !r.settings {
+		return nil
+	}
+	states, err := callStandby[standby.States](r.node, "COMPARE")
+	if err != nil {
+		return err
+	}
+	restorer := &restoreRun{importRun: r.importRun}
+	if r.settings {
+		err = restorer.restoreSettings(states.Source.Settings)
+	}
+	if r.users {
+		err = errors.Join(err, restorer.restoreUsers(states.Source.Users))
+	}
+	return err
 }
 
 func (r *promoteRun) describe(p *standby.Promotion) {
