@@ -47,10 +47,9 @@ type notification struct {
 
 // notificationState describes the notifications of a master since the attempt began.
 type notificationState struct {
-	writes        int64  // notifications that a client has caused
-	lastWrite     string // the event and the key of the latest one
-	lost          bool   // some notifications have been lost since the last check began
-	lastWriteTime time.Time
+	writes    int64  // notifications that a client has caused
+	lastWrite string // the event and the key of the latest one
+	lost      bool   // some notifications have been lost since the last check began
 	// problem is the reason why the scanner is not subscribed, or nil if it is.
 	problem error
 	// pings counts the PINGs that have been sent, and pongs those that are no longer outstanding.
@@ -82,7 +81,6 @@ func (c *changedKeys) observe(db int, event, key string) {
 	case event == "del" && previous == notification{db, "hexpired", key}: // The last field of a hash has expired.
 	default:
 		c.writes, c.lastWrite = c.writes+1, event+" "+key[:min(len(key), 100)]
-		c.lastWriteTime = time.Now()
 	}
 	c.add(db, key)
 }

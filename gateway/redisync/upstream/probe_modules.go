@@ -118,7 +118,7 @@ func sameFloat(source, local json.Number, inArray bool) bool {
 	if errX != nil || errY != nil || !isFloat(source) || !isFloat(local) {
 		return false
 	}
-	if inArray {
+	if inArray && significantDigits(x) < significantDigits(y) {
 		fraction, exponent := math.Frexp(x)
 		for _, bits := range narrowPrecisions {
 			if math.Ldexp(math.RoundToEven(math.Ldexp(fraction, bits)), exponent-bits) == y {
@@ -127,6 +127,11 @@ func sameFloat(source, local json.Number, inArray bool) bool {
 		}
 	}
 	return math.Abs(x-y) <= parseTolerance*math.Abs(x)
+}
+
+// significantDigits returns the number of digits in the shortest decimal form of x.
+func significantDigits(x float64) int {
+	return strings.IndexByte(strings.Replace(strconv.FormatFloat(math.Abs(x), 'e', -1, 64), ".", "", 1), 'e')
 }
 
 // narrowPrecisions holds the significant bits of the formats BF16, FP16 and FP32.

@@ -20,6 +20,8 @@ func TestSameDocument(t *testing.T) {
 		{`[0.1]`, `[0.1000001]`, false},
 		{`1700000000.25`, `1700000000.26`, false},
 		{`9007199254740993`, `9007199254740992`, false},
+		{`[19.13]`, `[19.125]`, true},
+		{`[100.2,1001.9]`, `[100.0,1000.0]`, false},
 		{`1`, `1.0`, false},
 		{`[1,2]`, `[2,1]`, false},
 		{`{"a":null}`, `{"b":null}`, false},
@@ -73,6 +75,18 @@ func TestBatchLimitsWholeValues(t *testing.T) {
 	} {
 		if got := len(nextBatch(queue)); got != want {
 			t.Errorf("got %d probes, want %d", got, want)
+		}
+	}
+}
+
+// Without PSYNC, these differences may be changes whose notifications were missed.
+func TestToleratedDocumentsAreCopiedAgain(t *testing.T) {
+	p := probe{kind: probeModule, keyType: typeJSON}
+	for source, local := range map[string]string{
+		`[19.13]`: `[19.125]`, `0.3`: `0.30000000000000004`, `{"a":1,"b":2}`: `{"b":2,"a":1}`, `[1.5]`: `[1.5]`,
+	} {
+		if got := p.mayHideChange(parseReplies(source), parseReplies(local)); got != (source != local) {
+			t.Errorf("%s and %s: got %v", source, local, got)
 		}
 	}
 }

@@ -24,9 +24,9 @@ import (
 const (
 	// activityInterval is how often a final comparison looks for writes, so that it fails early.
 	activityInterval = time.Second
-	// minQuietTime is how long the source must have been without a notified write when a final comparison ends. The
-	// comparison of a few keys could otherwise fit between two writes of a client that has not been stopped.
-	minQuietTime = 3 * time.Second
+	// MinQuietTime is the least duration of a final comparison. The comparison of a few keys could otherwise fit
+	// between two writes of a client that has not been stopped.
+	MinQuietTime = 3 * time.Second
 )
 
 var errNotCompared = errors.New("without PSYNC, a switch must first compare all keys; stop the source's writers " +
@@ -134,6 +134,7 @@ func (c *checker) runFinal() error {
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	ctx, cancel := context.WithCancelCause(c.ctx)
 	defer cancel(nil)
 	go func() {
@@ -146,10 +147,8 @@ func (c *checker) runFinal() error {
 	if err := c.run(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	for _, master := range before {
-		if err := sleep(ctx, time.Until(master.lastWriteTime.Add(minQuietTime))); err != nil {
-			return err
-		}
+	if err := sleep(ctx, MinQuietTime-time.Since(began)); err != nil {
+		return err
 	}
 	if err := c.checkNoWrites(c.ctx, before); err != nil || c.result.Differences > 0 {
 		return err
@@ -206,6 +205,14 @@ func (c *checker) prepareRepair() error {
 // delivery counts. Many changes to that state send no notification either, so a check copies every such key.
 var typesWithHiddenState = []string{"stream", "vectorset", typeTopK, typeTDigest}
 
+// mayHideChange reports whether a key can be out of date although the replies to a probe count as equal.
+func (p probe) mayHideChange(sourceReply, localReply []client.Value) bool {
+	if p.kind == probeModule && p.keyType == typeJSON { // A small change to a float looks like RedisJSON's rounding.
+		return !sameReply(sourceReply[0], localReply[0])
+	}
+	return p.kind == probeKey && slices.Contains(typesWithHiddenState, string(sourceReply[0].Text))
+}
+
 // readAndRepair is like read, but copies each key that differs and then reads the batch again. It copies a key only if
 // that is not in copied, to which it adds the key. deep is as for compare.
 func (c *checker) readAndRepair(
@@ -221,7 +228,7 @@ func (c *checker) readAndRepair(
 			continue
 		case c.difference(p, sourceReply[i], localReply[i]) != "":
 			c.result.Copied++
-		case !deep || p.kind != probeKey || !slices.Contains(typesWithHiddenState, string(sourceReply[i][0].Text)):
+		case !deep || !p.mayHideChange(sourceReply[i], localReply[i]):
 			continue
 		}
 		keys, copied[p.key] = append(keys, p.key), true

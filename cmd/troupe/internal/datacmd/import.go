@@ -376,9 +376,9 @@ func (r *importRun) printNextWithoutPSYNC(st *upstream.Status) {
 		"again, so expect writes to stop for about %s.", checkDuration(st))
 }
 
-// checkDuration returns the duration of the last complete check, rounded up to seconds.
+// checkDuration estimates the duration of the final comparison from the last complete check.
 func checkDuration(st *upstream.Status) string {
-	return cli.FormatDuration(time.Duration(math.Ceil(st.CheckSeconds)) * time.Second)
+	return cli.FormatDuration(max(time.Duration(math.Ceil(st.CheckSeconds))*time.Second, upstream.MinQuietTime))
 }
 
 // replayAdvice names the commands that Redis replicates verbatim and whose result can differ in Troupe. The migration
