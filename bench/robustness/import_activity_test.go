@@ -2,6 +2,8 @@ package robustness
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -43,4 +45,26 @@ func TestSwitchNoticesSlowWriterWithoutNotifications(t *testing.T) {
 	troupeImport(t, node, 0, "are equal", restrictSource(t, "EA", source))
 	repeatLines(t, source, time.Second, "XREADGROUP GROUP workers w1 COUNT 1 NOACK STREAMS jobs >")
 	troupeImport(t, node, 1, "(XREADGROUP)", "switch")
+}
+
+func TestSwitchCopiesHashWithExpiringFieldsRarely(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	node, source := startNode(t).Addr, target.StartRedis8(t, "--hz", "500").Addr
+	mustDoAt(t, source, "EVAL", `for i = 1, 20000 do redis.call('HSETEX', 'h', 'PX', 2*i, 'FIELDS', 1, i, i) end`, "0")
+	runLines(t, source, "HSET h kept 1 deleted 2")
+	troupeImport(t, node, 0, "are equal", restrictSource(t, "EA", source))
+	runLines(t, source, "CONFIG SET notify-keyspace-events E|HDEL h deleted|CONFIG SET notify-keyspace-events EA|"+
+		"CONFIG RESETSTAT")
+	troupeImport(t, node, 0, "Switched", "switch")
+	// One copy repairs the hash, and up to three exact reads verify its length.
+	_, counts, _ := strings.Cut(string(mustDoAt(t, source, "INFO", "commandstats").Text), "cmdstat_dump:")
+	var dumps int
+	if _, err := fmt.Sscanf(counts, "calls=%d", &dumps); err != nil || dumps > 4 {
+		t.Errorf("the hash was dumped %d times (%v)", dumps, err)
+	}
+	t.Log("dumps:", dumps)
+	expectReply(t, node, "1", "HEXISTS", "h", "kept")
+	expectReply(t, node, "0", "HEXISTS", "h", "deleted")
+	expectReply(t, node, "0", "HEXISTS", "h", "1500")
 }

@@ -251,6 +251,8 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 			if difference != "" {
 				err = c.report(p, difference)
 			} else if deep {
+				// A fresh copy with the right length has no surplus fields, except those that expire from now on.
+				p.anyLength = p.kind == probeHash && copied[p.key]
 				queue = append(queue, p.next(sourceReply[i], !c.noFieldExpiry)...)
 			}
 			if err != nil {

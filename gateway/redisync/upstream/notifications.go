@@ -77,7 +77,9 @@ func (c *changedKeys) observe(db int, event, key string) {
 	switch {
 	case event == "keymiss": // Nothing has changed, and copying the key would cause the event again.
 		return
-	case event == "expired", event == "hexpired", event == "evicted":
+	case event == "hexpired": // The cluster knows the expiry and hides the field, so the hash need not be copied.
+		return
+	case event == "expired", event == "evicted":
 	case event == "del" && previous == notification{db, "hexpired", key}: // The last field of a hash has expired.
 	default:
 		c.writes, c.lastWrite = c.writes+1, event+" "+key[:min(len(key), 100)]

@@ -87,6 +87,8 @@ type probe struct {
 	// probe. Paging stops at length or lastID, so that the check terminates even if the value keeps growing. For
 	// probeModule, length is the result of probeSize.
 	offset, length int64
+	// anyLength makes a probeHash compare only the fields of its page, and not the number of all fields.
+	anyLength bool
 }
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
@@ -231,7 +233,8 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 		return sameReply(sourceReply[0], localReply[0]) && sameScores(sourceReply[1].Elems, localReply[1].Elems)
 	case probeSet, probeHash:
 		page := replyElem(sourceReply[1], 1).Elems
-		return sameReply(sourceReply[0], localReply[0]) && (len(page) == 0 || p.hasAll(page, localReply[1].Elems))
+		return (p.anyLength || sameReply(sourceReply[0], localReply[0])) &&
+			(len(page) == 0 || p.hasAll(page, localReply[1].Elems))
 	case probeStream:
 		return sameFields(sourceReply[0], localReply[0], "length", "last-generated-id", "max-deleted-entry-id",
 			"entries-added") && sameDeduplication(sourceReply[0], localReply[0]) &&
