@@ -68,3 +68,30 @@ func TestSwitchCopiesHashWithExpiringFieldsRarely(t *testing.T) {
 	expectReply(t, node, "0", "HEXISTS", "h", "deleted")
 	expectReply(t, node, "0", "HEXISTS", "h", "1500")
 }
+
+func TestSwitchToleratesHeartbeatsAndReaders(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	const interval = 20 * time.Millisecond
+	c, source := startCluster(t, 2), target.StartRedis8(t).Addr
+	runLines(t, source, "RPUSH list 2 1|GEOADD places 1 1 a")
+	troupeImport(t, c.nodes[0].addr(), 0, "are equal", restrictSource(t, "EA", source))
+	node, args := c.nodes[1].addr(), []string{"switch", "--ignore", "beat:*", "--ignore", "ticks"}
+	repeatLines(t, source, interval, "SET ElastiCacheMasterReplicationTimestamp 1|SETEX beat:1 1000 1|INCR ticks|"+
+		"SORT list|GEORADIUS places 1 1 1 km|BITFIELD bits GET u8 0|GETEX missing")
+	troupeImport(t, node, 1, "pass --ignore", "switch")
+
+	// With these events, only the counters reveal SORT with STORE.
+	runLines(t, source, "CONFIG SET notify-keyspace-events E$")
+	for line, evidence := range map[string]string{"SET other 1": "set other", "SORT list STORE sorted": "SORT"} {
+		stop := repeatLines(t, source, interval, line)
+		troupeImport(t, node, 1, evidence, args...)
+		stop()
+	}
+	runLines(t, source, "CONFIG SET notify-keyspace-events E")
+	troupeImport(t, node, 1, "SETEX", args...)
+
+	runLines(t, source, "CONFIG SET notify-keyspace-events EA")
+	troupeImport(t, node, 0, "may lack their latest writes", args...)
+	expectReply(t, node, "4", "EXISTS", "other", "sorted", "beat:1", "ticks")
+}

@@ -43,8 +43,8 @@ const (
 var errTooManyDifferences = errors.New("too many differences")
 
 // beginCheck starts a check in the background. The result appears in the job's status. If final is set, it is the final
-// comparison of an import without PSYNC.
-func (j *job) beginCheck(final bool) error {
+// comparison of an import without PSYNC, which tolerates writes to the ignored keys.
+func (j *job) beginCheck(final bool, ignored ignoredKeys) error {
 	a, err := j.reserve(phases.Check)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (j *job) beginCheck(final bool) error {
 	c := &checker{attempt: a, final: final && a.WithoutPSYNC, slots: map[uint16]bool{}}
 	run := func() error { return c.run(c.ctx) }
 	if c.final {
-		run = c.runFinal
+		run, c.ignored = c.runFinal, slices.Concat(serviceKeys, ignored)
 	}
 	a.compared = nil
 	j.updateStatus(func(s *Status) { s.Check = &Check{} })
@@ -78,6 +78,7 @@ func (j *job) beginCheck(final bool) error {
 type checker struct {
 	*attempt
 	final         bool // see runFinal
+	ignored       ignoredKeys
 	local         *checkConn
 	sources       []*checkConn // in the order of the links
 	relativeTTL   bool         // the source is older than Redis 7.0 and reports only relative TTLs
@@ -246,7 +247,7 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 				if sourceReply[i], difference, err = c.confirm(source, p, difference); err != nil {
 					return err
 				}
-				changing[p.key] = c.WithoutPSYNC && !c.final && p.kind != probeKey
+				changing[p.key] = c.WithoutPSYNC && (!c.final || c.ignored.match(p.key)) && p.kind != probeKey
 			}
 			if difference != "" {
 				err = c.report(p, difference)

@@ -78,7 +78,7 @@ var ImportSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "action", Type: command.ArgString},
-		{Name: "argument", Type: command.ArgString, Optional: true},
+		{Name: "argument", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 }
 
@@ -193,6 +193,12 @@ func (im *Importer) runAction(
 			return Status{Phase: phases.None, Source: source.Source}, nil
 		}
 		return Status{Phase: phases.Connecting, Source: source.Source}, im.follow(nonce(), u, requestedBy, true)
+	case action == opCompare:
+		ignored, err := parseIgnoredKeys(args)
+		if err != nil {
+			return Status{}, err
+		}
+		return im.callJobNode(strings.Join(append([]string{opCompare}, ignored...), opSeparator))
 	case len(args) > 0:
 	case action == "files":
 		return Status{Phase: phases.Connecting}, im.beginUpload(connected, requestedBy)
@@ -200,7 +206,7 @@ func (im *Importer) runAction(
 		return im.cancelUpload()
 	case action == opStop:
 		return im.stopImport()
-	case action == opStatus, action == opCheck, action == opCompare, action == opSwitch:
+	case action == opStatus, action == opCheck, action == opSwitch:
 		return im.callJobNode(action)
 	}
 	return Status{}, reply.ErrSyntax

@@ -33,10 +33,12 @@ const (
 
 // changedKeys holds what a master's notifications have reported. It is safe for concurrent use.
 type changedKeys struct {
-	mu     sync.Mutex
-	keys   [keyspace.Databases]map[string]struct{} // to be copied
-	bytes  int
-	latest notification
+	mu            sync.Mutex
+	keys          [keyspace.Databases]map[string]struct{} // to be copied
+	bytes         int
+	latest        notification
+	ignored       ignoredKeys
+	ignoredCounts map[string]int64 // by event
 	notificationState
 }
 
@@ -47,9 +49,10 @@ type notification struct {
 
 // notificationState describes the notifications of a master since the attempt began.
 type notificationState struct {
-	writes    int64  // notifications that a client has caused
-	lastWrite string // the event and the key of the latest one
-	lost      bool   // some notifications have been lost since the last check began
+	writes        int64  // notifications that a client has caused
+	lastWrite     string // the event and the key of the latest one
+	lost          bool   // some notifications have been lost since the last check began
+	interruptions int64  // subscriptions that have ended
 	// problem is the reason why the scanner is not subscribed, or nil if it is.
 	problem error
 	// pings counts the PINGs that have been sent, and pongs those that are no longer outstanding.
@@ -68,6 +71,20 @@ func (c *changedKeys) state() notificationState {
 	return c.notificationState
 }
 
+// ignore selects the keys whose notifications do not count as writes. Those keys are still copied.
+func (c *changedKeys) ignore(keys ignoredKeys) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ignored, c.ignoredCounts = keys, map[string]int64{}
+}
+
+// ignoredEvents returns how often each event has occurred for the keys of the last call of ignore, since that call.
+func (c *changedKeys) ignoredEvents() map[string]int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.ignoredCounts)
+}
+
 // observe records a notification.
 func (c *changedKeys) observe(db int, event, key string) {
 	c.mu.Lock()
@@ -81,6 +98,10 @@ func (c *changedKeys) observe(db int, event, key string) {
 		return
 	case event == "expired", event == "evicted":
 	case event == "del" && previous == notification{db, "hexpired", key}: // The last field of a hash has expired.
+	case c.ignored.match(key):
+		if len(c.ignoredCounts) < maxIgnoredEvents {
+			c.ignoredCounts[event]++
+		}
 	default:
 		c.writes, c.lastWrite = c.writes+1, event+" "+key[:min(len(key), 100)]
 	}
@@ -175,7 +196,7 @@ func (s *scanner) listen(conn *sourceConn) error {
 		cancel()
 		conn.close()
 		pinger.Wait()
-		s.changes.update(func(n *notificationState) { n.pongs = n.pings })
+		s.changes.update(func(n *notificationState) { n.pongs, n.interruptions = n.pings, n.interruptions+1 })
 	}()
 	pinger.Go(func() {
 		// Errors of writes are not reported here, because the read below then fails too. Sentinels announce a failover

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/node/admission"
@@ -12,14 +13,18 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 )
 
-// topic is the peer topic for import requests. A request is the name of an operation, and a response is JSON.
+// topic is the peer topic for import requests. A request is the name of an operation and its arguments, and a response
+// is JSON.
 const topic peer.Topic = 'Y'
+
+// opSeparator precedes each argument of an operation.
+const opSeparator = "\x00"
 
 // The operations of the node that runs the job. They are also subcommands of TROUPE IMPORT.
 const (
 	opStatus  = "status"
 	opCheck   = "check"
-	opCompare = "compare" // the final comparison of an import without PSYNC
+	opCompare = "compare" // the final comparison of an import without PSYNC; takes ignoredKeys
 	opSwitch  = "switch"
 	opStop    = "stop"
 )
@@ -85,9 +90,9 @@ func (im *Importer) handleRequest(op string) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	switch op {
+	switch words := strings.Split(op, opSeparator); words[0] {
 	case opCheck, opCompare:
-		err = j.beginCheck(op == opCompare)
+		err = j.beginCheck(words[0] == opCompare, words[1:])
 	case opSwitch:
 		err = j.switchWrites()
 	case opStop:

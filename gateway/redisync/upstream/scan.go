@@ -107,7 +107,7 @@ func fatalIfRefused(err error) error {
 // checkPermissions tries the commands that are not needed until the comparison, so that a missing permission is
 // reported before any data has been replaced, and not while the application is stopped.
 func (s *scanner) checkPermissions(conn *checkConn) error {
-	if _, err := s.readCalls(conn); errors.Is(err, errNotMaster) && s.layout == nil {
+	if _, err := s.readCounters(conn); errors.Is(err, errNotMaster) && s.layout == nil {
 		return fatalError{err}
 	} else if err != nil {
 		return err

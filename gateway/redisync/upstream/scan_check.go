@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/resp/client"
-	"github.com/troupedb/troupe/shard/command"
 )
 
 // Without PSYNC, the cluster is expected to differ from the source, so a check copies a differing key again and reports
@@ -32,23 +31,17 @@ const (
 var errNotCompared = errors.New("without PSYNC, a switch must first compare all keys; stop the source's writers " +
 	"and run `troupe import switch`")
 
-// activity is a master's record of its clients' commands.
-type activity struct {
-	calls map[string]int64 // by the command's name in INFO
-	notificationState
-}
-
-// readCalls returns how often the master has run each command, including the calls in scripts. It fails if the server
-// does not pass checkIdentity, or has keys in a database that Troupe lacks.
-func (s *scanner) readCalls(conn *checkConn) (map[string]int64, error) {
+// readCounters returns the master's counters. It fails if the server does not pass checkIdentity, or has keys in a
+// database that Troupe lacks.
+func (s *scanner) readCounters(conn *checkConn) (counters, error) {
 	text, err := conn.doOne(request{"INFO", "all"})
 	if err != nil {
-		return nil, err
+		return counters{}, err
 	}
 	info := parseInfo(string(text.Text))
 	_, err = s.databases(info)
 	if err := cmp.Or(s.checkIdentity(info), err); err != nil {
-		return nil, err
+		return counters{}, err
 	}
 	calls := map[string]int64{}
 	for field, value := range info {
@@ -58,34 +51,11 @@ func (s *scanner) readCalls(conn *checkConn) (map[string]int64, error) {
 		}
 	}
 	if len(calls) == 0 {
-		return nil, fatalError{fmt.Errorf("%s refuses PSYNC and has no command statistics in INFO, so the import "+
-			"could not tell whether its writes have stopped; import an RDB file", s.addr)}
+		return counters{}, fatalError{fmt.Errorf("%s refuses PSYNC and has no command statistics in INFO, so the "+
+			"import could not tell whether its writes have stopped; import an RDB file", s.addr)}
 	}
-	return calls, nil
-}
-
-// otherWrites lists the commands that delete keys at a source, but are not writes of Troupe's own.
-var otherWrites = []string{"cluster|flushslot", "sflush", "trimslots"}
-
-// writesSince describes the evidence that a client has written since an earlier record, or returns nil.
-func (now activity) writesSince(before activity, table *command.Table) (evidence []string) {
-	for name, n := range before.calls {
-		if now.calls[name] < n {
-			return []string{"or its statistics were reset"}
-		}
-	}
-	for name, n := range now.calls {
-		cmd := table.ByFullName([]byte(name))
-		isWrite := cmd != nil && cmd.Flags&command.Write != 0 || slices.Contains(otherWrites, name)
-		if isWrite && n > before.calls[name] {
-			evidence = append(evidence, strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
-		}
-	}
-	slices.Sort(evidence)
-	if now.writes != before.writes {
-		evidence = append(evidence, fmt.Sprintf("last notification: %q", now.lastWrite))
-	}
-	return evidence
+	changes, err := strconv.ParseInt(info["rdb_changes_since_last_save"], 10, 64)
+	return counters{calls, changes, err == nil, info["rdb_last_save_time"] + " " + info["rdb_saves"]}, nil
 }
 
 // readActivity returns the activity of each master, after sending it the given commands.
@@ -102,12 +72,12 @@ func (a *attempt) readActivity(ctx context.Context, first ...request) ([]activit
 		if err != nil {
 			return err
 		}
-		calls, err := s.readCalls(conn)
+		counts, err := s.readCounters(conn)
 		if err != nil {
 			return err
 		}
 		err = s.awaitNotifications(ctx)
-		all[s.index] = activity{calls, s.changes.state()}
+		all[s.index] = activity{counts, s.changes.state(), s.changes.ignoredEvents()}
 		return err
 	})
 }
@@ -121,7 +91,8 @@ func (a *attempt) checkNoWrites(ctx context.Context, before []activity) error {
 	for i, now := range after {
 		if evidence := now.writesSince(before[i], a.job.Server.Table); len(evidence) > 0 {
 			return fmt.Errorf("a client wrote to %s after the comparison began (%s); stop all writers, including "+
-				"workers that wait for jobs, and switch again", a.links[i].addr, strings.Join(evidence, ", "))
+				"workers that wait for jobs, and switch again. If the writes to a key may be lost and send keyspace "+
+				"notifications, pass --ignore with that key", a.links[i].addr, strings.Join(evidence, ", "))
 		}
 	}
 	return nil
@@ -129,6 +100,9 @@ func (a *attempt) checkNoWrites(ctx context.Context, before []activity) error {
 
 // runFinal runs a final comparison, and permits a switch if that finds no difference.
 func (c *checker) runFinal() error {
+	for _, l := range c.links {
+		l.scanner.changes.ignore(c.ignored)
+	}
 	// The import sends ECHO only here, so its count reveals a reset of the statistics, however recent the last one was.
 	before, err := c.readActivity(c.ctx, request{"ECHO", ""})
 	if err != nil {
@@ -182,7 +156,7 @@ func (a *attempt) switchAfterComparison(ctx context.Context) error {
 func (c *checker) prepareRepair() error {
 	for i, l := range c.links {
 		l.scanner.changes.update(func(n *notificationState) { n.lost = false })
-		if _, err := l.scanner.readCalls(c.sources[i]); err != nil {
+		if _, err := l.scanner.readCounters(c.sources[i]); err != nil {
 			return err
 		}
 		libraries, err := l.scanner.readLibraries(c.sources[i])

@@ -77,14 +77,12 @@ func ImportCommand() *cobra.Command {
 	}
 	confirmer.AddFlag(cmd, node)
 	node.AddFlags(cmd.PersistentFlags())
-	add := func(name string, run func(*importRun) error, short, long string) *cobra.Command {
-		sub := &cobra.Command{Use: name, Short: short, Long: long, Args: cobra.NoArgs,
+	add := func(name string, run func(*importRun) error, short, long string) {
+		cmd.AddCommand(&cobra.Command{Use: name, Short: short, Long: long, Args: cobra.NoArgs,
 			RunE: func(c *cobra.Command, _ []string) error {
 				defer node.Close()
 				return run(newImportRun(c, node))
-			}}
-		cmd.AddCommand(sub)
-		return sub
+			}})
 	}
 	add("status", (*importRun).status, "Show the progress of the import",
 		"Shows the progress of the import. Exits with an error if the import has failed.")
@@ -93,14 +91,29 @@ func ImportCommand() *cobra.Command {
 			"the source stays online. Exits with an error if any key differs, but only warns about unavoidable "+
 			"differences, such as the counts of a top-k list. If the source refuses PSYNC, a key that differs is "+
 			"first copied again.")
-	add("switch", (*importRun).switchWrites, "Stop writes on the source and accept them on the cluster",
-		"Pauses writes on the source, waits for the cluster to catch up, and makes the cluster writable. The source "+
-			"keeps its keys, but it and its replicas refuse writes from then on, so that no write is lost there. The "+
-			"switch is refused if a failover has replaced the source. Afterwards, stop any Sentinels before you stop "+
-			"the source. Restarting a source server lifts its write block.\n\n"+
-			"If the source refuses PSYNC, stop its writers yourself first. The switch then compares all keys, copies "+
-			"those that differ, and fails if a client writes meanwhile. It does not block the source.")
-	cmd.AddCommand(importStopCommand(node))
+	cmd.AddCommand(importSwitchCommand(node), importStopCommand(node))
+	return cmd
+}
+
+func importSwitchCommand(node *cli.NodeClient) *cobra.Command {
+	var ignored []string
+	cmd := &cobra.Command{
+		Use:   "switch",
+		Short: "Stop writes on the source and accept them on the cluster",
+		Long: "Pauses writes on the source, waits for the cluster to catch up, and makes the cluster writable. " +
+			"The source keeps its keys, but it and its replicas refuse writes from then on, so that none is lost. " +
+			"The switch is refused if a failover has replaced the source. Afterwards, stop any Sentinels before you " +
+			"stop the source. Restarting a source server lifts its write block.\n\n" +
+			"If the source refuses PSYNC, stop its writers yourself first. The switch then compares all keys, copies " +
+			"those that differ, and fails if a client writes meanwhile. It does not block the source.",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			defer node.Close()
+			return newImportRun(c, node).switchWrites(ignored)
+		},
+	}
+	cmd.Flags().StringArrayVar(&ignored, "ignore", nil, "without PSYNC, switch although keys that match this glob "+
+		"`pattern` are still written, and lose their latest writes; can be repeated")
 	return cmd
 }
 
@@ -406,10 +419,10 @@ func (r *importRun) check() error {
 	return nil
 }
 
-// compare starts a check with the given action of TROUPE IMPORT, and waits for it. It returns an error if a difference
-// prevents a switch.
-func (r *importRun) compare(action string) (upstream.Status, error) {
-	if _, err := r.call(action); err != nil {
+// compare starts a check with the given arguments of TROUPE IMPORT, and waits for it. It returns an error if a
+// difference prevents a switch.
+func (r *importRun) compare(args ...string) (upstream.Status, error) {
+	if _, err := r.call(args...); err != nil {
 		return upstream.Status{}, err
 	}
 	st, err := r.await(func(st *upstream.Status) string {
@@ -457,26 +470,29 @@ func (r *importRun) printPassedCheck(c *upstream.Check) {
 }
 
 // switchWithoutPSYNC runs the final comparison and then the switch.
-func (r *importRun) switchWithoutPSYNC(st *upstream.Status) error {
+func (r *importRun) switchWithoutPSYNC(st *upstream.Status, ignored []string) error {
 	if st.CheckSeconds > 0 {
 		r.printf("Comparing all keys, which takes about %s. No client may write to the source.", checkDuration(st))
 	} else {
 		r.printf("Comparing all keys. No client may write to the source.")
 	}
-	if _, err := r.compare("COMPARE"); err != nil {
+	if _, err := r.compare(append([]string{"COMPARE"}, ignored...)...); err != nil {
 		return fmt.Errorf("the cluster has not switched: %w", err)
 	}
 	done, err := r.call("SWITCH")
 	if err == nil {
 		r.printf("Switched after %.1f s. The cluster has all data of %s; point its clients at the cluster now.",
 			time.Since(r.began).Seconds(), done.Source.Address)
+		if len(ignored) > 0 {
+			r.printf("Keys that match %q may lack their latest writes.", ignored)
+		}
 		r.printWarnings(&done)
 		r.printf("%s", done.Note)
 	}
 	return err
 }
 
-func (r *importRun) switchWrites() error {
+func (r *importRun) switchWrites(ignored []string) error {
 	const maxAttempts = 20
 	defer r.clearProgress()
 	st, err := r.call("STATUS")
@@ -484,7 +500,7 @@ func (r *importRun) switchWrites() error {
 		return err
 	}
 	if st.Source.WithoutPSYNC {
-		return r.switchWithoutPSYNC(&st)
+		return r.switchWithoutPSYNC(&st, ignored)
 	}
 	st, err = r.call("SWITCH")
 	for attempt := 1; err != nil && err.Error() == upstream.ErrBehind.Error() && attempt < maxAttempts &&
