@@ -4,16 +4,20 @@ import (
 	"bytes"
 	"errors"
 	"log/slog"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/node/upstreamstate"
+	"github.com/troupedb/troupe/gateway/peer"
 )
 
 // TestUpstreamStateReachesAllNodes checks both invariants of package upstreamstate, with nodes that lag.
@@ -88,4 +92,25 @@ func TestImporterSurvivesPanic(t *testing.T) {
 	}
 	do("REPLICAOF", "NO", "ONE")
 	do("SET", "k", "v")
+}
+
+// A node that stops an import first stops the job, and can fail before it has changed the catalog.
+func TestHalfStoppedImportReportsItsLinkAsDown(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	host, port, _ := net.SplitHostPort(target.StartRedis8(t, "--repl-diskless-sync-delay", "0").Addr)
+	nodes, clients := startStaticCluster(t, 2, 2, false)
+	awaitLink := func(state string) {
+		eventually(t, "the link to be "+state, func() bool {
+			return strings.Contains(clients[1].Info(t.Context(), "replication").Val(), "master_link_status:"+state)
+		})
+	}
+	expect(t, clients[0], "OK", "REPLICAOF", host, port)
+	awaitLink("up")
+	const importTopic = 'Y'
+	if _, err := peer.QueryAndWait(t.Context(), nodes[1].Server.PeerNet, 1, importTopic, []byte("stop")); err != nil {
+		t.Fatal(err)
+	}
+	awaitLink("down")
+	expect(t, clients[1], "OK", "REPLICAOF", "NO", "ONE")
+	expect(t, clients[1], "OK", "SET", "a", "1")
 }

@@ -75,6 +75,9 @@ func (d *driver) step(j *job, deliver func(phases.View) phases.Step) {
 	case phases.Exit:
 		j.cancel(phases.ErrStopped)
 		close(j.done)
+		if j.view().Up {
+			go j.retractLink()
+		}
 		d.reconcile()
 	default:
 		j.steps.Go(func() {

@@ -145,6 +145,18 @@ func (j *job) publish(ctx context.Context, state admission.UpstreamState) error 
 	return j.awaitActive(ctx)
 }
 
+// retractLink reports the link of an exited job as down. The node that has stopped the job normally removes its record
+// first, but that node can fail. retractLink returns once the record no longer says up, or when this node stops.
+func (j *job) retractLink() {
+	ctx := j.Importer.ctx
+	for sleep(ctx, phases.MaxRetryDelay) == nil && j.view().Up {
+		// After an error, the loop tries again.
+		_ = j.changeRecord(ctx, func(r upstreamstate.Record) (upstreamstate.Record, error) {
+			return r.WithState(admission.UpstreamDown), nil
+		})
+	}
+}
+
 // end makes the cluster writable. Unless the job has loaded all data, it fails if the catalog's state is loading.
 func (j *job) end(loaded bool) error {
 	// The job's own context is cancelled when the record changes.
