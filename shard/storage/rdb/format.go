@@ -3,12 +3,13 @@ package rdb
 import "github.com/troupedb/troupe/shard/storage/rdb/codec"
 
 // Version is the RDB version that this package writes (Redis 7.0), unless a value needs a newer one. Newest is the
-// newest version that it reads (Redis 8.8).
+// newest version that it writes (Redis 8.8), and newestRead the newest that it reads (Redis 8.10).
 //
 // Valkey 9 started its own numbering, which is supported up to newestValkey.
 const (
 	Version      = 10
 	Newest       = 14
+	newestRead   = 15
 	newestValkey = 80
 )
 
@@ -22,11 +23,14 @@ func FirstRelease(version int) string {
 // supportedVersion reports whether files and payloads of the given version can be read. Unsupported features in a
 // supported version are detected later, by their type bytes.
 func supportedVersion(version int) bool {
-	return version >= 1 && version <= Newest || version >= codec.FirstValkey && version <= newestValkey
+	return version >= 1 && version <= newestRead || version >= codec.FirstValkey && version <= newestValkey
 }
 
 // Opcodes appear in the position of a key's type byte.
 const (
+	opRAMAge       = 107 // one number, which only Redis Enterprise uses
+	opSlot         = 121 // a slot number, which only Redis Enterprise writes
+	opTemplate     = 242 // see codec.Template
 	opVendor       = 243 // key metadata in Redis; a slot migration in Valkey
 	opSlotInfo     = 244 // slot, number of keys, number of keys with an expiry
 	opFunction     = 245 // source code of a function library

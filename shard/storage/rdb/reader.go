@@ -104,7 +104,7 @@ type reader struct {
 	reported  int // number of keys already reported to Progress
 }
 
-// Read reads an RDB file written by Redis 2.4 to 8.8 or by Valkey up to 9.1. It may read past the end of the file; see
+// Read reads an RDB file written by Redis 2.4 to 8.10 or by Valkey up to 9.1. It may read past the end of the file; see
 // Summary.Rest. Errors from Options.Emit and Options.Visit are returned unchanged, and all others are of type *Error.
 func Read(in io.Reader, opts Options) (*Summary, error) {
 	r := &reader{Decoder: codec.NewFileDecoder(in, opts.MaxValue), opts: opts, batches: make([][]byte, opts.Shards)}
@@ -147,7 +147,7 @@ func (r *reader) readHeader() {
 	case !ok || err != nil:
 		r.Fail("not an RDB file")
 	case !supportedVersion(version):
-		r.Fail("unsupported RDB version %d; the newest supported version is %d", version, Newest)
+		r.Fail("unsupported RDB version %d; the newest supported version is %d", version, newestRead)
 	}
 	r.Version, r.formats = version, formatsOf(version)
 	r.resetKey()
@@ -179,6 +179,10 @@ func (r *reader) next() bool {
 		r.Length()
 		r.Length()
 		r.Length()
+	case opRAMAge, opSlot:
+		r.Length()
+	case opTemplate:
+		r.DefineTemplate()
 	case opAux:
 		r.readAux()
 	case opExpiryMillis:
@@ -281,8 +285,12 @@ func (r *reader) visit(rdbType byte, valueOffset int64) {
 	if r.opts.Visit == nil || r.Err() != nil {
 		return
 	}
+	use := r.TemplateUse
+	if use.Template != nil {
+		rdbType, valueOffset = use.Type, valueOffset+use.IDBytes
+	}
 	if err := r.opts.Visit(&Record{
-		DB: int(r.DB), Key: r.key, Expiry: r.Expiry,
+		DB: int(r.DB), Key: r.key, Expiry: r.Expiry, template: use.Template.Append(nil),
 		rdbType: rdbType, version: r.Version, offset: valueOffset, size: r.Offset() - valueOffset,
 	}); err != nil {
 		r.Fail("%w", emitError{err})

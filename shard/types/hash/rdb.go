@@ -25,6 +25,12 @@ const (
 	rdbExpiringTable       = 24
 	rdbExpiringListpack    = 25
 	rdbValkeyExpiringTable = 22
+
+	// These types store only values, after a codec.Template or with a reference to one. Troupe does not write them.
+	rdbTemplateListpack    = 29
+	rdbTemplateListpackRef = 30
+	rdbTemplateArray       = 31
+	rdbTemplateArrayRef    = 32
 )
 
 // FieldExpiryVersion is the first RDB version in which fields can expire, that of Redis 7.4.
@@ -40,6 +46,10 @@ var rdbCodec = codec.Codec{
 		{Type: rdbOldExpiringListpack, Version: 12, Read: codec.Collection[triplePacker](readTriples)},
 		{Type: rdbExpiringTable, Version: 12, Read: codec.Collection[triplePacker](readExpiringTable)},
 		{Type: rdbExpiringListpack, Version: 12, Read: codec.Collection[triplePacker](readExpiringListpack)},
+		{Type: rdbTemplateListpack, Version: 15, Read: codec.Collection[packer](readTemplateListpack)},
+		{Type: rdbTemplateListpackRef, Version: 15, Read: codec.Collection[packer](readTemplateListpackRef)},
+		{Type: rdbTemplateArray, Version: 15, Read: codec.Collection[packer](readTemplateArray)},
+		{Type: rdbTemplateArrayRef, Version: 15, Read: codec.Collection[packer](readTemplateArrayRef)},
 		{Type: rdbValkeyExpiringTable, Version: 80, Read: codec.Collection[triplePacker](readValkeyTable)},
 	},
 	TypeFor:   rdbTypeFor,

@@ -27,6 +27,11 @@ type Decoder struct {
 	Strict bool
 	// ModuleVersion is the version in the ID of the current value, if that belongs to a module.
 	ModuleVersion int
+	// TemplateUse is set by a Format.Read whose value refers to a template.
+	TemplateUse TemplateUse
+
+	templates     map[uint64]*Template // by ID
+	templateBytes int                  // their estimated memory
 
 	kind     keyspace.Kind
 	typeName string
@@ -52,6 +57,7 @@ func NewPayloadDecoder(payload []byte, limit int64, atomic bool) *Decoder {
 // collection with no elements, for which there are no operations.
 func (d *Decoder) Value(kind keyspace.Kind, typeName string, f *Format) (empty bool) {
 	d.kind, d.typeName, d.empty, d.expiring, d.isBytes = kind, typeName, false, false, false
+	d.TemplateUse = TemplateUse{}
 	f.Read(d)
 	if cap(d.value) > MaxRetainedBuffer {
 		d.value = nil
