@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
 	"os"
 	"path/filepath"
 	"testing"
@@ -63,4 +66,25 @@ func TestImportRefusesToMerge(t *testing.T) {
 	t.Setenv("TROUPE_MERGE", "true")
 	expectText(t, "TROUPE_MERGE", args...)
 	c.Expect("KEYS *", `["kept"]`)
+}
+
+func TestImportCompressedFile(t *testing.T) {
+	port, c := startWithKeys(t)
+	c.Expect("SET a 1", "+OK")
+	plain, readErr := os.ReadFile(saveSnapshot(t, c))
+	var compressed bytes.Buffer
+	w, path := gzip.NewWriter(&compressed), filepath.Join(t.TempDir(), "export.rdb.gz")
+	_, err := w.Write(plain)
+	if err := cmp.Or(readErr, err, w.Close(), os.WriteFile(path, compressed.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"import"}, {"restore"}, {"restore", "--merge"}} {
+		c.Expect("FLUSHALL", "+OK")
+		expectText(t, "1 key", append(args, path, "--port", port)...)
+		c.Expect("GET a", `"1"`)
+	}
+	if err := os.Truncate(path, int64(compressed.Len()-1)); err != nil {
+		t.Fatal(err)
+	}
+	expectText(t, "cannot decompress", "import", path, "--yes", "--port", port)
 }

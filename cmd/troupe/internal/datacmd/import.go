@@ -45,7 +45,8 @@ func ImportCommand() *cobra.Command {
 			"switch`. If the server refuses PSYNC, as many managed services do, the cluster reads it with SCAN and " +
 			"DUMP and follows its keyspace notifications; set its notify-keyspace-events to EA first." +
 			"\n\nSOURCE can also be a local RDB file, or one for each of several servers that have no key in " +
-			"common. To import an AOF, start redis-server on it and import from that server. To add the keys of a " +
+			"common. Files may be compressed with gzip. " +
+			"To import an AOF, start redis-server on it and import from that server. To add the keys of a " +
 			"file to the existing ones, run `troupe restore --merge FILE` instead.",
 		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n" +
 			"  troupe import /var/lib/redis/dump.rdb",

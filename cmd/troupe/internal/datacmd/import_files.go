@@ -3,6 +3,7 @@ package datacmd
 import (
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -109,7 +110,8 @@ func (r *importRun) cancelUpload(cause error) (upstream.Status, error) {
 	return st, nil
 }
 
-// openRDBFile opens an RDB file, and returns its size. It checks only the start of the file.
+// openRDBFile opens an RDB file, and returns its size. It checks only the start of the file. For a file that is
+// compressed with gzip, it returns a decompressed copy.
 func openRDBFile(path string) (f *os.File, size int64, err error) {
 	if err := refuseMultiPartAOF(path); err != nil {
 		return nil, 0, err
@@ -119,6 +121,9 @@ func openRDBFile(path string) (f *os.File, size int64, err error) {
 			err = fmt.Errorf("open ***%s: %w", path[at:], errors.Unwrap(err))
 		}
 		return nil, 0, fmt.Errorf("%w; the source must be a file or redis://HOST:PORT", err)
+	}
+	if f, err = decompress(f); err != nil {
+		return nil, 0, fmt.Errorf("cannot decompress %s into TMPDIR: %w", path, err)
 	}
 	head := make([]byte, len("VALKEY"))
 	_, _ = f.ReadAt(head, 0) // A file that is too short or unreadable is refused below.
@@ -136,6 +141,34 @@ func openRDBFile(path string) (f *os.File, size int64, err error) {
 	}
 	f.Close()
 	return nil, 0, err
+}
+
+// decompress returns f itself unless it is compressed with gzip. Otherwise it closes f, and returns its contents in a
+// temporary file without a name, because an import needs their size in advance and a merge reads them at random.
+func decompress(f *os.File) (*os.File, error) {
+	const gzipMagic = "\x1f\x8b"
+	head := make([]byte, len(gzipMagic))
+	_, _ = f.ReadAt(head, 0) // The caller refuses a file that is too short or unreadable.
+	if string(head) != gzipMagic {
+		return f, nil
+	}
+	defer f.Close()
+	in, err := gzip.NewReader(f)
+	if err != nil {
+		return nil, err
+	}
+	plain, err := os.CreateTemp("", "troupe-import-")
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Remove(plain.Name()); err == nil {
+		_, err = io.Copy(io.NewOffsetWriter(plain, 0), in) // This leaves the file's position at its start.
+	}
+	if err != nil {
+		plain.Close()
+		return nil, err
+	}
+	return plain, nil
 }
 
 // refuseMultiPartAOF returns an error if path is the directory, the manifest or the base of a multi-part AOF. The base
