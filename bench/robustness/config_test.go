@@ -118,7 +118,7 @@ func TestDebianConfig(t *testing.T) {
 
 // unsafeValues holds the values with which a node refuses to start, because it does not give the promised protection.
 var unsafeValues = map[string]string{
-	"aof-timestamp-enabled": "yes", "hide-user-data-from-log": "yes", "replica-priority": "0", "slave-priority": "0",
+	"aof-timestamp-enabled": "yes", "replica-priority": "0", "slave-priority": "0",
 	"cluster-replica-no-failover": "yes", "cluster-slave-no-failover": "yes",
 }
 
@@ -246,5 +246,18 @@ func TestServiceSettings(t *testing.T) {
 	if all := output + readFileOrEmpty(path); strings.Contains(all, "s3cret") ||
 		!strings.Contains(output, "a.conf:4: hz has no effect") {
 		t.Errorf("unexpected log or config file:\n%s", all)
+	}
+}
+
+// The configuration file that Valkey 8 ships has this directive.
+func TestHideUserDataFromLog(t *testing.T) {
+	t.Parallel()
+	path := writeFile(t, t.TempDir(), "valkey.conf", "bind 127.0.0.1\nloglevel notice\nhide-user-data-from-log yes\n")
+	p := launch(t, configFileEnv, path, "--port", "0")
+	mustDoAt(t, p.addr(t), "ACL", "SETUSER", "canary", "~canary")
+	mustDoAt(t, p.addr(t), "EVAL", "redis.log(redis.LOG_WARNING, KEYS[1])", "1", "canary")
+	eventually(t, "the script's line", func() bool { return strings.Contains(p.stderr.String(), "script log") })
+	if log := p.stderr.String(); strings.Contains(log, "canary") || !strings.Contains(log, "acl|setuser") {
+		t.Error(log)
 	}
 }

@@ -119,9 +119,6 @@ var ignoredParameters = slices.Concat(
 	unsupported("strings are always compared byte by byte", []parameter{
 		{name: "locale-collate", kind: plainText{}},
 	}),
-	unsupported("the log may always contain key and user names", []parameter{
-		{name: "hide-user-data-from-log", kind: boolean{}, defaultValue: "no", unsafeValue: "yes"},
-	}),
 	unsupported("INFO keysizes counts elements and string lengths, but not memory", []parameter{
 		{name: "key-memory-histograms", kind: boolean{}, defaultValue: "no"},
 	}),

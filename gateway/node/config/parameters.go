@@ -177,6 +177,11 @@ var parameters = slices.Concat([]parameter{
 		doc: "The file to which the node writes its process ID."},
 	{name: "logfile", scope: scopeNode, kind: plainText{}, immutable: true,
 		doc: "The file to which the node logs, instead of standard error."},
+	{name: "hide-user-data-from-log", scope: scopeNode, kind: boolean{}, defaultValue: "no",
+		fixedReason: "the log format cannot change while the node is running",
+		doc: "Hides all text in log records that could hold keys, values, arguments or user names, as `troupe " +
+			"diagnose` does. That includes audit records and many errors. The console's recent log, and the error " +
+			"with which a node refuses to start, keep their full text."},
 	{name: "log-format", scope: scopeNode, kind: enum{"text", "json"}, defaultValue: "text",
 		fixedReason: "the log format cannot change while the node is running",
 		doc:         "The format of log lines: text or json."},

@@ -1,11 +1,13 @@
 package stats
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"net"
 	"os"
@@ -35,23 +37,71 @@ var shownMessages = []string{
 // redactRecord returns the message and attributes of a log record, without any text that could come from a client or
 // hold a secret. Troupe's own messages are constants, but a library may format anything into its message.
 func redactRecord(r *slog.Record, attrs []slog.Attr) string {
-	caller, _ := runtime.CallersFrames([]uintptr{r.PC}).Next()
-	if !strings.HasPrefix(caller.Function, "github.com/troupedb/troupe/") &&
-		!strings.HasPrefix(caller.Function, "main.") {
-		return HiddenValue + " caller=" + caller.Function
+	if caller := foreignCaller(r); caller != "" {
+		return HiddenValue + " caller=" + caller
 	}
 	text := strconv.Quote(r.Message)
 	for _, a := range attrs {
-		value := a.Value.String()
-		if !slices.Contains(shownAttrs, a.Key) && !slices.Contains(shownMessages, r.Message) {
-			value = redactAttr(a)
-		}
+		value := shownValue(r.Message, a)
 		if strings.ContainsAny(value, " \n") {
 			value = strconv.Quote(value)
 		}
 		text += " " + a.Key + "=" + value
 	}
 	return text
+}
+
+// foreignCaller returns the function that has logged a record, or "" if it is one of Troupe's own.
+func foreignCaller(r *slog.Record) string {
+	caller, _ := runtime.CallersFrames([]uintptr{r.PC}).Next()
+	name := caller.Function
+	if strings.HasPrefix(name, "github.com/troupedb/troupe/") || strings.HasPrefix(name, "main.") {
+		return ""
+	}
+	return cmp.Or(name, "unknown")
+}
+
+// shownValue returns what may be shown of an attribute of the given message.
+func shownValue(message string, a slog.Attr) string {
+	if slices.Contains(shownAttrs, a.Key) || slices.Contains(shownMessages, message) {
+		return a.Value.String()
+	}
+	return redactAttr(a)
+}
+
+// HideUserData returns a handler that passes records to next without any text that LogLine.Redacted would hide.
+func HideUserData(next slog.Handler) slog.Handler { return redactingHandler{next} }
+
+type redactingHandler struct{ slog.Handler }
+
+func (h redactingHandler) Handle(ctx context.Context, r slog.Record) error {
+	redacted := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
+	if caller := foreignCaller(&r); caller != "" {
+		redacted.Message = HiddenValue
+		redacted.Add("caller", caller)
+	} else {
+		redacted.AddAttrs(redactAttrs(r.Message, r.Attrs)...)
+	}
+	return h.Handler.Handle(ctx, redacted)
+}
+
+func (h redactingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return redactingHandler{h.Handler.WithAttrs(redactAttrs("", slices.Values(attrs)))}
+}
+
+func (h redactingHandler) WithGroup(name string) slog.Handler {
+	return redactingHandler{h.Handler.WithGroup(name)}
+}
+
+// redactAttrs applies shownValue to attributes. Those that it leaves unchanged keep their types.
+func redactAttrs(message string, attrs iter.Seq[slog.Attr]) (redacted []slog.Attr) {
+	for a := range attrs {
+		if text := shownValue(message, a); text != a.Value.String() {
+			a.Value = slog.StringValue(text)
+		}
+		redacted = append(redacted, a)
+	}
+	return redacted
 }
 
 // callArguments matches the arguments of the calls in a stack trace. They are machine words, which can hold data.

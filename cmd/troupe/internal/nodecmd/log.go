@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
+	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
 // openLog sets up the node's logger. If there is a log file, messages printed for the user are copied to it. With the
@@ -47,7 +48,11 @@ func openLog(cmd *cobra.Command, cfg *server.Config, child bool) error {
 			handler = slog.NewMultiHandler(handler, system)
 		}
 	}
-	cfg.Logger = slog.New(cli.NewQueuedHandler(handler))
+	handler = cli.NewQueuedHandler(handler)
+	if strings.EqualFold(cfg.Settings["hide-user-data-from-log"], "yes") {
+		handler = stats.HideUserData(handler)
+	}
+	cfg.Logger = slog.New(handler)
 	return nil
 }
 
