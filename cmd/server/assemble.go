@@ -246,8 +246,8 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
 		Log: n.log, Disk: cfg.Disk, Dir: n.storage.Dir(), StateDir: cfg.Cluster.Dir, Metrics: n.MetricSources(),
 		Authenticate: srv.Authenticate, Target: srv.Target, OpenStore: cfg.OpenStore, Live: n.live,
-		Connect: func(user *acl.User, remote string) (net.Conn, error) {
-			return n.connect(srv.Ports.Main.OpenerAs(user, remote))
+		Connect: func(user *acl.User, remote string, metered bool) (net.Conn, error) {
+			return n.connect(srv.Ports.Main.OpenerAs(user, remote, metered))
 		},
 		UsersDifference: func() string { return cfg.Users.Difference(n.users, cfg.RequirePass) },
 	}

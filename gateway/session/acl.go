@@ -73,12 +73,17 @@ func (s *Session) loginWithCertificate(cert *x509.Certificate) reply.Error {
 }
 
 // OpenerAs returns an opener whose connections are already authenticated as user. The node uses such connections to
-// send commands on behalf of a client at remote ("ip:port").
-func (p *Port) OpenerAs(user *acl.User, remote string) eventloop.Opener {
+// send commands on behalf of a client at remote ("ip:port"). Unless metered is true, they do not count in the
+// statistics, so that looking at a cluster does not change what its charts show.
+func (p *Port) OpenerAs(user *acl.User, remote string, metered bool) eventloop.Opener {
 	return func(c *eventloop.Conn, w any) eventloop.Session {
 		c.Remote = remote
 		return p.open(c, w, true, func(s *Session) reply.Error {
 			s.User, s.Authed, s.slotMap = user, true, nil // The node's own connections do not follow redirections.
+			if !metered {
+				s.stats, s.unmetered = s.w.stats.Unmetered(), true
+				s.Replies.Init(c, &s.w.pools, s.stats)
+			}
 			return ""
 		})
 	}

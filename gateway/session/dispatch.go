@@ -19,7 +19,7 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		s.enqueue(info, args)
 		return
 	}
-	loop := s.w.stats
+	loop := s.stats
 	if loop.ShouldTimeEveryCall(&s.input.settings.Slow, info, len(args)) {
 		s.runTimed(info, args)
 		return
@@ -33,9 +33,13 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		return
 	}
 	ticket, start := s.Replies.NextTicket(), loop.StartTimer()
-	s.dispatch(info, args)
+	refused := s.dispatchTimed(info, args)
 	took := max(time.Since(start), 1)
 	loop.Count(info)
+	if refused {
+		loop.SkipTiming(info)
+		return
+	}
 	loop.RecordSample(info, took, s.pendingTiming(ticket, start))
 }
 
@@ -49,7 +53,7 @@ func (s *Session) dispatch(info *command.Info, args [][]byte) {
 			return
 		}
 		var client engine.Client
-		if s.Tracking != nil || s.NoTouch || s.input.settings.Upstream != nil {
+		if s.Tracking != nil || s.NoTouch || s.unmetered || s.input.settings.Upstream != nil {
 			client = s.engineClient()
 		}
 		if !s.router.RunSingle(info, args, s.DB, client) {
@@ -234,7 +238,7 @@ func (s *Session) deliver(out *reply.Writer, onReply func(*reply.Writer)) {
 	}
 	s.Conn.W.WaitForPosition = max(s.Conn.W.WaitForPosition, out.WaitForPosition)
 	if out.Errs > 0 {
-		s.w.stats.CountErrors(nil, out.Buf, out.Errs)
+		s.stats.CountErrors(nil, out.Buf, out.Errs)
 	}
 	onReply(out)
 }
@@ -270,11 +274,11 @@ func (s *Session) replyAndResume(out *reply.Writer) {
 		return
 	}
 	s.Conn.Resume()
-	s.measureLateReply(s.last, s.timing, len(out.Buf))
+	s.measureLateReply(s.last, s.timing, out.Buf)
 	s.finishCommand()
 	s.Replies.Write(out.Buf)
 	if out.Errs > 0 {
-		s.w.stats.CountErrors(s.last, out.Buf, out.Errs)
+		s.stats.CountErrors(s.last, out.Buf, out.Errs)
 		if s.last.Spec == &execSpec {
 			s.countFailed(s.tx.execCommands, out.Buf)
 		}

@@ -47,9 +47,13 @@ func (s *Session) appendKeys(dst argbuf.Packed, info *command.Info, args [][]byt
 	return dst
 }
 
-// measureLateReply passes the size of a reply that has arrived asynchronously to COMMANDLOG and HOTKEYS. timing may be
-// nil.
-func (s *Session) measureLateReply(info *command.Info, timing *stats.Timing, size int) {
+// measureLateReply passes the size of a reply that has arrived asynchronously to COMMANDLOG and HOTKEYS, and notes
+// whether it is a refusal. timing may be nil.
+func (s *Session) measureLateReply(info *command.Info, timing *stats.Timing, out []byte) {
+	size := len(out)
+	if timing != nil {
+		timing.Refused = stats.IsRefusal(out)
+	}
 	s.checkLateReply(info, timing, size)
 	if timing != nil && timing.Hot != nil {
 		timing.Hot.Bytes += int64(size)

@@ -42,7 +42,7 @@ func (s *Session) detach() {
 // engineClient returns the client attributes that shards need for the session's next command.
 func (s *Session) engineClient() engine.Client {
 	client, t := engine.Client{ID: s.ID}, s.Tracking
-	client.NoTouch, client.HidesExpired = s.NoTouch, s.hidesExpired()
+	client.NoTouch, client.HidesExpired, client.Unmetered = s.NoTouch, s.hidesExpired(), s.unmetered
 	if t != nil {
 		client.Tracks = !t.Broadcast && (!t.OptIn || s.Caching) && (!t.OptOut || !s.Caching)
 		client.NoLoop = t.NoLoop

@@ -182,7 +182,7 @@ func exec(s *Session, r *LocalCall) {
 	}
 	if len(watches) == 0 && len(postponedCmds) == 0 {
 		s.countQueue(q.commands, db)
-		ticket, start, replyStart, errs := s.Replies.NextTicket(), s.w.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
+		ticket, start, replyStart, errs := s.Replies.NextTicket(), s.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
 		s.runCall(call, nil) // runCall copies any data that it needs after returning
 		if pending := s.Replies.Find(ticket); pending != nil {
 			pending.Queued = slices.Clone(t.execCommands)
@@ -197,7 +197,7 @@ func exec(s *Session, r *LocalCall) {
 		s.w.recycleQueue(q)
 		return
 	}
-	start := s.w.stats.LastStart()
+	start := s.stats.LastStart()
 	// The shards must keep the watches until the saga has checked them.
 	s.runCall(call, func(out *reply.Writer) {
 		s.Server.unwatch(watches)
@@ -223,7 +223,7 @@ func exec(s *Session, r *LocalCall) {
 // is the database in which the transaction starts.
 func (s *Session) countQueue(queue []saga.Queued, db int) {
 	for i := range queue {
-		s.w.stats.Count(queue[i].Cmd)
+		s.stats.Count(queue[i].Cmd)
 	}
 	if s.Server.env.Monitored.Load() {
 		s.monitorQueue(queue, db)
@@ -383,7 +383,7 @@ func (s *Session) countFailed(commands []*command.Info, exec []byte) (failed uin
 	}
 	for _, info := range commands {
 		if rest[0] == '-' {
-			s.w.stats.CountFailed(info)
+			s.stats.CountFailed(info)
 			failed++
 		}
 		rest = reply.SkipValue(rest)

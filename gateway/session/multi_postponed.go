@@ -72,7 +72,7 @@ func (t *transaction) runPostponed(postponedCmds []postponed, parts [][]byte, do
 		storeReply := func(out *reply.Writer) {
 			parts[p.index] = out.Buf
 			if out.Errs > 0 {
-				s.w.stats.CountErrors(owned.Cmd, out.Buf, out.Errs)
+				s.stats.CountErrors(owned.Cmd, out.Buf, out.Errs)
 			}
 		}
 		owned.Out = &reply.Writer{Proto: s.Conn.W.Proto}

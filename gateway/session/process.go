@@ -39,7 +39,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 		return 0
 	}
 	s.traffic.Reads++
-	s.w.stats.Reads++
+	s.stats.Reads++
 	earlier := s.traffic.Commands
 	for done := false; !done; {
 		n := 0
@@ -48,7 +48,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 	}
 	if s.traffic.Commands > earlier {
 		s.traffic.Pipelines++
-		s.w.stats.Pipelines++
+		s.stats.Pipelines++
 	}
 	if s.Replies.Len() > 0 {
 		s.Replies.PauseUntilDrained() // bounds the commands in flight, and lets a half-closed client get its replies
@@ -174,7 +174,7 @@ func (s *Session) runWithdrawn() {
 		s.dispatch(info, next.Args)
 	}
 	if out.Errs > errs {
-		s.w.stats.CountErrors(info, out.Buf[start:], out.Errs-errs)
+		s.stats.CountErrors(info, out.Buf[start:], out.Errs-errs)
 	}
 }
 
@@ -220,7 +220,7 @@ func (s *Session) handleCommand(args [][]byte, size int) {
 		s.run(info, args)
 	}
 	if out.Errs > errs {
-		s.w.stats.CountErrors(info, out.Buf[start:], out.Errs-errs)
+		s.stats.CountErrors(info, out.Buf[start:], out.Errs-errs)
 	}
 	if n := len(out.Buf) - start; s.input.settings.Slow.LargeReplies.ExceededBy(n) && info != nil {
 		s.logLargeInlineReply(info, args, n)
@@ -290,7 +290,7 @@ func (s *Session) reject(info *command.Info, err reply.Error) {
 		s.tx.queue.failed = true
 	}
 	if info != nil {
-		s.w.stats.CountRejected(info)
+		s.stats.CountRejected(info)
 		if info.Spec == &execSpec {
 			s.tx.queue = nil
 			s.tx.unwatch()

@@ -33,7 +33,7 @@ func (s *Session) handlePanic(p any, pos replyPosition) {
 	default:
 		out := s.Replies.Out()
 		s.router.ReplaceWithError(out, pos.start, reply.ErrInternal)
-		s.w.stats.CountErrors(s.last, out.Buf[pos.start:], 1)
+		s.stats.CountErrors(s.last, out.Buf[pos.start:], 1)
 		s.Replies.ApplyMode()
 		s.Replies.MarkImmediate()
 	}

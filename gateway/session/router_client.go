@@ -68,13 +68,13 @@ func (c *routerClient) RecordReply(pending *replies.Pending, out []byte) {
 	if s.current.unblock != notUnblocked && pending.Cmd.Flags&command.Blocking != 0 {
 		s.current.unblock = notUnblocked
 	}
-	s.measureLateReply(pending.Cmd, pending.Timing, len(out))
+	s.measureLateReply(pending.Cmd, pending.Timing, out)
 	s.finishTiming(pending.Timing)
 	if len(out) > 0 && out[0] == '-' {
-		s.w.stats.CountErrors(pending.Cmd, out, 1)
+		s.stats.CountErrors(pending.Cmd, out, 1)
 	} else if isExec(pending.Cmd) {
 		if n := s.countFailed(pending.Queued, out); n > 0 {
-			s.w.stats.CountErrors(nil, out, n)
+			s.stats.CountErrors(nil, out, n)
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (s *Session) redispatch(cmd *command.Info, args [][]byte) {
 		s.Replies.PauseUntilDrained() // as at the end of Data
 	}
 	if w.Errs > errs {
-		s.w.stats.CountErrors(cmd, w.Buf[start:], w.Errs-errs)
+		s.stats.CountErrors(cmd, w.Buf[start:], w.Errs-errs)
 	}
 	s.Replies.CountOutput(max(0, len(w.Buf)-start))
 	s.router.UnlockShard()

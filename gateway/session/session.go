@@ -27,6 +27,7 @@ type Session struct {
 	Replies replies.Queue
 
 	w       *worker
+	stats   *stats.Loop // that of w, unless the session is unmetered
 	input   input
 	router  router.Router
 	current commandState
@@ -35,8 +36,9 @@ type Session struct {
 	last    *command.Info   // the running command, or else the previous one
 	timing  *stats.Timing   // timing of the command that the client is waiting for, or nil
 	// slotMap is the topology that the client is assumed to know, or nil if the client is never redirected.
-	slotMap *topology.Topology
-	traffic Traffic // BytesOut is counted by Replies instead
+	slotMap   *topology.Topology
+	unmetered bool    // see Port.OpenerAs
+	traffic   Traffic // BytesOut is counted by Replies instead
 	// overSoftLimitSince is when the output exceeded its soft limit, in Unix milliseconds, or 0 if it is within it.
 	overSoftLimitSince int64
 
@@ -120,7 +122,7 @@ type Traffic struct {
 }
 
 func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
-	s := &Session{ID: p.server.newUniqueID(), Server: p.server, Port: p, Conn: c, w: w}
+	s := &Session{ID: p.server.newUniqueID(), Server: p.server, Port: p, Conn: c, w: w, stats: w.stats}
 	s.Replies.Init(c, &w.pools, w.stats)
 	s.poster.Init(c, s.Server.Stats)
 	s.router.Init(router.Options{
@@ -223,7 +225,7 @@ func (s *Session) LoopNumber() int { return s.w.stats.Number }
 // countInput counts n bytes of input, for the client and for the node. A negative n corrects an earlier count.
 func (s *Session) countInput(n int) {
 	s.traffic.BytesIn += uint64(n)
-	s.w.stats.NetIn += uint64(n)
+	s.stats.NetIn += uint64(n)
 }
 
 // InputBytes returns the number of input bytes that the session received in this iteration.

@@ -14,13 +14,17 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 	if len(s.input.extents) > 0 {
 		loggedArgs = s.input.settings.Slow.AppendLoggedArgs(nil, info, args)
 	}
-	loop := s.w.stats
+	loop := s.stats
 	ticket, start := s.Replies.NextTicket(), loop.StartTimer()
-	s.dispatch(info, args)
+	refused := s.dispatchTimed(info, args)
 	took := max(time.Since(start), 1)
 	loop.Count(info)
-	loop.RecordCall(&s.input.settings.Slow, info, took, s.pendingTiming(ticket, start))
-	loop.SampleTimedKey(info, args, took)
+	if refused {
+		loop.SkipTiming(info)
+	} else {
+		loop.RecordCall(&s.input.settings.Slow, info, took, s.pendingTiming(ticket, start))
+		loop.SampleTimedKey(info, args, took)
+	}
 	if info.Flags&command.SkipSlowlog != 0 {
 		return
 	}
@@ -30,6 +34,14 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 		}
 		return s.input.settings.Slow.AppendLoggedArgs(dst, info, args)
 	})
+}
+
+// dispatchTimed is dispatch for a call that is timed. It reports whether the call was refused at once.
+func (s *Session) dispatchTimed(info *command.Info, args [][]byte) (refused bool) {
+	out := s.Replies.Out()
+	start, errs := len(out.Buf), out.Errs
+	s.dispatch(info, args)
+	return out.Errs > errs && start < len(out.Buf) && stats.IsRefusal(out.Buf[start:])
 }
 
 // pendingTiming returns the timing of a dispatched command that has not completed, and nil otherwise. Such a command
@@ -42,7 +54,7 @@ func (s *Session) pendingTiming(ticket uint64, start time.Time) *stats.Timing {
 		return nil
 	}
 	if *t == nil {
-		*t = s.w.stats.NewTiming(start)
+		*t = s.stats.NewTiming(start)
 	}
 	return *t
 }
@@ -79,7 +91,7 @@ func (s *Session) excludeBlockedTime(began time.Time) {
 // finishTiming records the duration of a command that completed asynchronously. It does nothing if t is nil.
 func (s *Session) finishTiming(t *stats.Timing) {
 	if t != nil {
-		s.w.stats.FinishTiming(&s.Server.Admission.Limits().Slow, t, s)
+		s.stats.FinishTiming(&s.Server.Admission.Limits().Slow, t, s)
 	}
 }
 

@@ -279,11 +279,15 @@ func (e *Engine) run(r *Request) {
 	} else {
 		c.Key = keyspace.Key{DB: uint8(r.DB)}
 	}
-	if e.Commands++; e.Commands >= e.nextSample && r.Key > 0 {
+	metered := !r.Client.Unmetered
+	if metered {
+		e.Commands++
+	}
+	if e.Commands >= e.nextSample && r.Key > 0 {
 		e.nextSample = e.samples.add(&c.Key, e.Commands)
 	}
 	reads := r.Cmd.Flags&command.ReadOnly != 0
-	e.KS.CountLookups, e.KS.NoTouch = reads && !isInternalLookup(r.Args), r.Client.NoTouch
+	e.KS.CountLookups, e.KS.NoTouch = reads && metered && !isInternalLookup(r.Args), r.Client.NoTouch
 	if writer := r.Client.noLoopID(reads); writer != e.tracking.writer {
 		e.tracking.writer = writer
 	}
@@ -297,7 +301,9 @@ func (e *Engine) run(r *Request) {
 	e.handlers[r.Cmd.ID](c)
 	e.KS.OnNewOrMiss, e.KS.HideExpired, e.KS.HideKept = nil, false, false
 	if e.abandoned {
-		e.Commands--
+		if metered {
+			e.Commands--
+		}
 		if e.KS.CountLookups && r.Key > 0 {
 			e.KS.UncountHit()
 		}

@@ -42,6 +42,8 @@ type Client struct {
 	// HidesExpired means that the client's reads do not see the expired keys and fields that the shard keeps for an
 	// upstream server. That server's own commands must see them, because they ran before the expiry.
 	HidesExpired bool
+	// Unmetered means that the command counts neither toward the shard's load nor as a hit or a miss.
+	Unmetered bool
 }
 
 // noLoopID returns the client's ID if it should not be notified of the command's changes, and 0 otherwise. A read-only

@@ -66,8 +66,11 @@ const (
 // so that SetReaders can change it.
 const hasReaders = 128
 
-// hidesExpired is another flag in that byte, and stands for engine.Client.HidesExpired.
-const hidesExpired = 64
+// Further flags in that byte stand for the fields of engine.Client with the same names.
+const (
+	hidesExpired = 64
+	unmetered    = 32
+)
 
 // SetReaders changes Readers in the request with which b ends. The field must not have been 0.
 func SetReaders(b []byte, n uint16) { binary.LittleEndian.PutUint16(b[len(b)-2:], n) }
@@ -97,6 +100,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	db := byte(r.DB)
 	if r.Readers != 0 {
 		db |= hasReaders
+	}
+	if r.Client.Unmetered {
+		db |= unmetered
 	}
 	if r.Client.HidesExpired {
 		db |= hidesExpired
@@ -217,7 +223,7 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	in := reader{b: b}
 	r.Cmd = in.command(table)
 	db := in.byte()
-	r.DB = int(db &^ (hasReaders | hidesExpired))
+	r.DB = int(db &^ (hasReaders | hidesExpired | unmetered))
 	proto := in.byte()
 	r.Proto, r.Client = proto&^(clientFlags|inBurst|onProbation), engine.Client{}
 	if proto&clientFlags != 0 {
@@ -226,7 +232,7 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 			NoTouch: proto&clientNoTouch != 0,
 		}
 	}
-	r.Client.HidesExpired = db&hidesExpired != 0
+	r.Client.HidesExpired, r.Client.Unmetered = db&hidesExpired != 0, db&unmetered != 0
 	r.Burst, r.Ordered = Burst{}, false
 	if proto&inBurst != 0 {
 		client, number := in.uint(), in.uint()

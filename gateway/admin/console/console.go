@@ -94,8 +94,9 @@ type Config struct {
 	// Authenticate checks the password of a client at remote ("ip:port"). It fails with auth.ErrWrongPass,
 	// auth.ErrTooManyFailures or a LOADING error.
 	Authenticate func(remote, name, password string) (*acl.User, reply.Error)
-	// Connect opens a client connection to this node that is already authenticated as user.
-	Connect func(user *acl.User, remote string) (net.Conn, error)
+	// Connect opens a client connection to this node that is already authenticated as user. Its commands count in
+	// the statistics only if metered is true.
+	Connect func(user *acl.User, remote string, metered bool) (net.Conn, error)
 	// OpenStore returns the store of the backup archive at a URL.
 	OpenStore func(url string) (objectstore.Store, error)
 	// Target returns the connection options for the commands that findings suggest.

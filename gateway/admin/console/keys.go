@@ -113,7 +113,7 @@ func (c *Console) serveKeys(r *http.Request, serve func(*keyRequest, *keyConn) (
 	if err := req.decode(r.Body); err != nil {
 		return nil, err
 	}
-	sock, err := c.cfg.Connect(req.user, req.remote)
+	sock, err := c.cfg.Connect(req.user, req.remote, false)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to this node: %w", err)
 	}

@@ -228,7 +228,7 @@ func (c *Console) describeKeys(req runRequest, first, last int) string {
 
 // send runs the command on this node, over a connection that is authenticated as the request's user.
 func (c *Console) send(req *runRequest, args [][]byte) runResult {
-	sock, err := c.cfg.Connect(req.user, req.remote)
+	sock, err := c.cfg.Connect(req.user, req.remote, req.Line != "") // The page sends its own queries as Args.
 	if err != nil {
 		return failedResult("Cannot connect to this node: " + err.Error())
 	}

@@ -63,6 +63,8 @@ type CommandMetrics struct {
 	Latency    LatencyMonitor
 
 	LargeRequests, LargeReplies CommandLog
+	// unreported returns the totals that the results of Loop.Unmetered share.
+	unreported func() (*Counters, *CommandMetrics)
 
 	mu     sync.Mutex
 	errors map[string]uint64 // counts by error code
@@ -74,6 +76,9 @@ func NewCommandMetrics(table *command.Table, c *clock.Clock) *CommandMetrics {
 		table: table, byID: make([]commandCounter, table.Len()), fast: make([]bool, table.Len()),
 		errors: map[string]uint64{}, clock: c, Latency: LatencyMonitor{clock: c},
 	}
+	m.unreported = sync.OnceValues(func() (*Counters, *CommandMetrics) {
+		return &Counters{}, NewCommandMetrics(table, c)
+	})
 	for _, info := range table.All() {
 		m.fast[info.ID] = isFast(info)
 	}

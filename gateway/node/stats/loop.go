@@ -21,8 +21,10 @@ type Loop struct {
 	Number int // in order of creation
 	Thread *ThreadCounters
 
-	totals  *Counters
-	metrics *CommandMetrics
+	totals    *Counters
+	metrics   *CommandMetrics
+	logs      *CommandMetrics // has the slow log; the same as metrics, except in the result of Unmetered
+	unmetered *Loop           // nil until Unmetered is called
 
 	fast       []bool         // result of isFast, indexed by command ID
 	byID       []*loopCounter // indexed by command ID; see counterOf
@@ -40,8 +42,19 @@ func NewLoop(totals *Counters, metrics *CommandMetrics) *Loop {
 	number := int(totals.loops.Add(1) - 1)
 	return &Loop{
 		Number: number, Thread: &totals.threads[number%MaxThreads],
-		totals: totals, metrics: metrics, fast: metrics.fast, byID: make([]*loopCounter, len(metrics.byID)),
+		totals: totals, metrics: metrics, logs: metrics,
+		fast: metrics.fast, byID: make([]*loopCounter, len(metrics.byID)),
 	}
+}
+
+// Unmetered returns a Loop for the same event loop whose counts are never reported. Its slow commands are still logged.
+// It is flushed together with l.
+func (l *Loop) Unmetered() *Loop {
+	if l.unmetered == nil {
+		l.unmetered = NewLoop(l.metrics.unreported())
+		l.unmetered.logs = l.logs
+	}
+	return l.unmetered
 }
 
 // Count counts a call. It is called after the command has run, so that INFO does not count itself.
@@ -70,10 +83,15 @@ func (l *Loop) CountErrors(info *command.Info, replies []byte, n uint64) {
 }
 
 // Dirty reports whether a command or an error has been counted since the last Flush.
-func (l *Loop) Dirty() bool { return l.commands > 0 || l.errors > 0 || l.CombinedReads > 0 }
+func (l *Loop) Dirty() bool {
+	return l.commands > 0 || l.errors > 0 || l.CombinedReads > 0 || l.unmetered != nil && l.unmetered.commands > 0
+}
 
 // Flush adds the loop's counts to the node's totals and resets them.
 func (l *Loop) Flush(limits *SlowLimits) {
+	if l.unmetered != nil && l.unmetered.commands > 0 {
+		l.unmetered.Flush(limits)
+	}
 	l.totals.Commands.Add(l.commands)
 	l.totals.CommandsRunInline.Add(l.CommandsRunInline)
 	l.totals.NetIn.Add(l.NetIn)
@@ -159,6 +177,8 @@ func (l *Loop) flushCommands(tracking bool) {
 		switch pending := l.pendingTiming(id); {
 		case pending != nil && pending.took == 0: // the sampled call is still running; FinishTiming records the batch
 			pending.calls = batched
+		case pending != nil && pending.Refused:
+			l.recycle(pending)
 		case pending != nil:
 			total.recordLatency(pending.took, batched, tracking)
 			l.recycle(pending)

@@ -14,6 +14,7 @@ type Timing struct {
 	Logged  *command.Info // the command to which Args belong
 	Hot     *HotSample    // nil unless HOTKEYS has sampled the command
 	Blocked time.Duration // time spent blocked, which does not count toward the duration
+	Refused bool          // see IsRefusal
 
 	info  *command.Info // nil if the duration is not recorded in the command statistics
 	calls uint64        // number of calls represented; 0 until the iteration ends and the number is known
@@ -98,6 +99,20 @@ func (l *Loop) RecordCall(limits *SlowLimits, info *command.Info, took time.Dura
 	l.counterOf(info).timedIndividually++
 }
 
+// IsRefusal reports whether an encoded reply says that the cluster could not serve a command. Such a command does not
+// count toward latency, because an outage would otherwise look like an improvement.
+func IsRefusal(encoded []byte) bool {
+	return len(encoded) > 0 && encoded[0] == '-' && isRefusalText(encoded[1:])
+}
+
+func isRefusalText(text []byte) bool {
+	kind := errorKinds[errorCode(text)]
+	return kind == UnavailableErrors || kind == MemoryErrors
+}
+
+// SkipTiming leaves a call that has been counted out of the latencies.
+func (l *Loop) SkipTiming(info *command.Info) { l.counterOf(info).timedIndividually++ }
+
 // timedCall is the duration of one call.
 type timedCall struct {
 	id   int // command ID
@@ -120,16 +135,16 @@ func (l *Loop) FinishTiming(limits *SlowLimits, t *Timing, client SlowClient) {
 	took := max(time.Since(t.Start)-t.Blocked, 1)
 	if t.Hot != nil {
 		t.Hot.Time = took
-		l.metrics.HotTracker.Record(t.Hot)
+		l.logs.HotTracker.Record(t.Hot)
 	}
-	if len(t.Args) > 0 && l.metrics.ObserveLatency(limits, took) {
-		l.metrics.LogSlow(limits, client, t.Logged, t.Start, took, t.Args)
+	if len(t.Args) > 0 && l.logs.ObserveLatency(limits, took) {
+		l.logs.LogSlow(limits, client, t.Logged, t.Start, took, t.Args)
 	}
 	if t.info != nil && t.calls == 0 {
 		t.took = took // flushCommands records it
 		return
 	}
-	if t.info != nil {
+	if t.info != nil && !t.Refused {
 		l.metrics.byID[t.info.ID].recordLatency(took, t.calls, limits.Tracking)
 	}
 	l.recycle(t)
