@@ -72,7 +72,7 @@ func TestConsoleShowsErrorsAndEvictions(t *testing.T) {
 	page.chooseOption("#charted-node", c.nodes[1].name)
 	page.awaitChart("Errors", "none")
 	page.chooseOption("#charted-node", c.nodes[2].name)
-	page.awaitChart("Errors", "no record")
+	page.awaitText("#last-minutes", "not reporting")
 }
 
 func TestConsoleHistorySurvivesRestart(t *testing.T) {

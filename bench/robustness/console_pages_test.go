@@ -22,7 +22,7 @@ func TestConsoleNodePage(t *testing.T) {
 	page.awaitChart("Memory", "B")
 	b.kill()
 	page.awaitText(".screen-header", "recovers its data from its disk")
-	page.awaitChart("Memory", "no record")
+	page.awaitText("#last-minutes", "not reporting")
 	page.open("node/absent")
 	page.awaitText("h2", "no node named absent")
 }

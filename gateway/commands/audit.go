@@ -50,7 +50,7 @@ var auditedCommands = map[string]describer{
 	"replicaof":      describeArgs,
 	"slaveof":        describeArgs,
 	"troupe|backup":  describeArgs,
-	"troupe|import":  describeActions("start", "files", "cancel", "switch", "stop"),
+	"troupe|import":  describeActions("start", "files", "cancel", "switch", "stop", "merged"),
 	"troupe|standby": describeActions("start", "promote", "reset"),
 }
 

@@ -304,7 +304,8 @@ func (c *Console) handleView(w http.ResponseWriter, r *http.Request) {
 }
 
 // handleHistory sends the cluster-wide stats history at a resolution of ?step=1, 10 or 60 seconds. If ?node= is the
-// number of a node, it sends only that node's.
+// number of a node, it sends only that node's. For a node that does not respond, it sends the last ten minutes at one
+// second.
 func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 	step, err := strconv.ParseInt(r.URL.Query().Get("step"), 10, 64)
 	if err != nil || step != 1 && step != 10 && step != 60 {
@@ -317,6 +318,11 @@ func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 		if only := r.URL.Query().Get("node"); only == "" || only == strconv.Itoa(nodes[i].Number) {
 			total.Add(&nodes[i].History)
 		}
+	}
+	number, _ := strconv.ParseUint(r.URL.Query().Get("node"), 10, 16) // No member has the number 0.
+	responded := slices.ContainsFunc(nodes, func(n stats.NodeReport) bool { return n.Number == int(number) })
+	if m := c.cfg.Topology.Load().Member(topology.MemberNumber(number)); m != nil && !responded {
+		total = c.watcher.lastMinutesOf(r.Context(), m.Name)
 	}
 	writeJSON(w, total)
 }
@@ -404,11 +410,12 @@ func (c *Console) nameOf(n *stats.NodeReport) string {
 func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 	list := []logEntry{}
 	for _, n := range c.watcher.gather(r.Context(), 60, c.now().AddDate(0, 0, -logDays).Unix(), "LOG") {
+		c.watcher.storeDataEvents(&n)
 		for _, line := range n.Log {
 			list = append(list, logEntry{c.nameOf(&n), line})
 		}
 	}
-	for _, e := range c.watcher.journal.All() {
+	for _, e := range c.watcher.allEvents() {
 		list = append(list, logEntry{LogLine: stats.LogLine{At: e.At, Message: e.Message}})
 	}
 	slices.SortStableFunc(list, func(a, b logEntry) int { return cmp.Compare(b.At, a.At) })

@@ -137,7 +137,7 @@ func newSecondStats(sample *stats.Sample) secondStats {
 // buildView combines the cluster status with the nodes' latest reports. The caller must hold w.mu.
 func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	v := &view{
-		At: now.UnixMilli(), Cluster: st.Name, ReplicationFactor: st.ReplicationFactor, Events: w.journal.Latest(),
+		At: now.UnixMilli(), Cluster: st.Name, ReplicationFactor: st.ReplicationFactor, Events: w.latestEvents(),
 		Shards: make([]shardView, len(st.Shards)), Planned: plannedMoves(st), Headroom: health.DescribeHeadroom(st),
 	}
 	c := health.Cluster{Status: st, Now: v.At, Target: w.cfg.Target()}

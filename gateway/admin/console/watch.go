@@ -29,6 +29,8 @@ const (
 	reportTimeout = 500 * time.Millisecond
 	// lookbackSeconds is how many seconds of stats each poll requests. Polls overlap because a response may be late.
 	lookbackSeconds = 4
+	// copyIntervalSeconds is how much of a node's last minutes its crash can lose; see copyHistories.
+	copyIntervalSeconds = 5
 	// ticksPerSecond is how often the watcher checks this node's local state.
 	ticksPerSecond = 5
 )
@@ -43,6 +45,7 @@ type watcher struct {
 	loggedPlacement health.Finding
 	sampledUsers    *acl.Users    // the users at the last sample of sampleUsers
 	done            chan struct{} // closed when run has returned
+	copying         sync.Map      // the numbers of the members with an outstanding request of copyHistories
 
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
@@ -50,6 +53,8 @@ type watcher struct {
 	pending map[topology.MemberNumber]chan struct{} // closed when the node's outstanding request ends
 	tasks   taskTracker
 	syncs   taskTracker // for replicationTasks
+
+	dataEvents []health.Event // newest first
 }
 
 // statsReport is a node's latest stats.
@@ -74,6 +79,7 @@ type dueWork struct {
 	pollForViewers, sendView bool
 	// For alerts, the nodes are polled once in each alert interval, and their responses are evaluated a second later.
 	pollForAlerts, evaluateAlerts bool
+	copyHistories                 bool
 }
 
 func dueAt(tick int) dueWork {
@@ -83,6 +89,7 @@ func dueAt(tick int) dueWork {
 		sendView:       inSecond == 1,
 		pollForAlerts:  inAlertInterval == 0,
 		evaluateAlerts: inAlertInterval == ticksPerSecond,
+		copyHistories:  tick%(copyIntervalSeconds*ticksPerSecond) == 0,
 	}
 }
 
@@ -116,6 +123,9 @@ func (w *watcher) run(ctx context.Context) {
 		if !w.cfg.Loading.Active() {
 			w.sampleUsers(due)
 			w.checkAlerts(ctx, topo, due)
+			if due.copyHistories {
+				w.copyHistories(topo)
+			}
 		}
 	}
 }
@@ -301,6 +311,7 @@ func eachNode(replies peer.Replies, f func(*stats.NodeReport)) {
 
 // storeReport stores a node's stats, which were requested at the given time.
 func (w *watcher) storeReport(node *stats.NodeReport, requested time.Time) {
+	w.storeDataEvents(node)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := &statsReport{at: w.cfg.Clock.Now(), node: node}

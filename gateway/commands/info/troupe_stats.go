@@ -40,6 +40,7 @@ var TroupeStatsSpec = command.Spec{
 		{Name: "log", Type: command.ArgPureToken, Token: "LOG", Optional: true},
 		{Name: "patterns", Type: command.ArgPureToken, Token: "PATTERNS", Optional: true},
 		{Name: "audit", Type: command.ArgPureToken, Token: "AUDIT", Optional: true},
+		{Name: "node", Type: command.ArgString, Token: "PEER", Optional: true},
 		{Name: "until", Type: command.ArgUnixTime, Token: "UNTIL", Optional: true},
 	},
 }
@@ -48,7 +49,7 @@ var TroupeStatsSpec = command.Spec{
 func (rp *Reporter) troupeStats(s *session.Session, r *session.LocalCall) {
 	if _, ok := parseStatsRequest(r.Args); !ok {
 		r.Out.Error("ERR invalid arguments; the resolution must be 1, 10 or 60 seconds: TROUPE STATS 1|10|60 " +
-			"<unix-time> [COMMANDS] [LOG] [PATTERNS] [AUDIT] [UNTIL <unix-time>]")
+			"<unix-time> [COMMANDS] [LOG] [PATTERNS] [AUDIT] [PEER <node>] [UNTIL <unix-time>]")
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
@@ -84,6 +85,7 @@ type statsRequest struct {
 	resolution                     int   // index into stats.Resolutions
 	since, until                   int64 // Unix times; until applies only to hot keys
 	commands, log, patterns, audit bool
+	peer                           string // the name of a node
 }
 
 func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
@@ -99,6 +101,9 @@ func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
 			req.patterns = true
 		case arg == "audit":
 			req.audit = true
+		case arg == "peer" && i+1 < len(args):
+			i++
+			req.peer = string(args[i])
 		case arg == "until" && i+1 < len(args):
 			i++
 			req.until, ok = num.ParseInt(args[i])
@@ -126,7 +131,10 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.NodeReport {
 		Epoch: topo.Epoch, Version: version.Number, ConsolePort: int(srv.Ports.Console.Load()),
 		Processors: runtime.NumCPU(), MemoryLimit: rp.configuredMemoryLimit(), MachineMemory: process.SystemBytes(),
 		BlockedClients: srv.Stats.Blocked.Load(), Shards: []stats.Shard{},
-		History: srv.Samples.History.Since(req.resolution, req.since),
+		History: srv.Samples.History.Since(req.resolution, req.since), DataEvents: rp.Audit.DataEvents(),
+	}
+	if req.peer != "" {
+		n.PeerHistory = new(srv.Samples.Peers.Of(req.peer))
 	}
 	if req.log {
 		n.Log = rp.RecentLog.Since(req.since * 1000)

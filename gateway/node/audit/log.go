@@ -40,6 +40,8 @@ type Log struct {
 	logins  failedLogins
 	closed  bool
 	recent  []Entry // oldest first; only the writer changes it
+
+	dataEvents []DataEvent // likewise
 }
 
 // Open returns a log and starts its writer. The file is created when the first entry is written.
@@ -128,6 +130,9 @@ func (l *Log) Recent() []Entry {
 func (l *Log) remember(entries []Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	for i := range entries {
+		l.rememberDataEvent(&entries[i])
+	}
 	l.recent = append(l.recent, entries[max(0, len(entries)-maxRecent):]...)
 	l.recent = slices.Delete(l.recent, 0, max(0, len(l.recent)-maxRecent))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/node/audit"
 	"github.com/troupedb/troupe/gateway/node/control"
 	"github.com/troupedb/troupe/gateway/node/stats"
 )
@@ -49,6 +50,7 @@ var shownFields = map[reflect.Type][]string{
 	reflect.TypeFor[control.PlacementStatus](): {"Reason"},
 	reflect.TypeFor[control.PlannedMove]():     {"Reason"},
 	reflect.TypeFor[control.SplitStatus]():     {"FromName", "ToName", "Reason", "AbortCause"},
+	reflect.TypeFor[audit.DataEvent]():         {"Label", "Text"},
 	reflect.TypeFor[stats.NodeReport]():        {"Version"},
 	reflect.TypeFor[stats.Vitals]():            {"AlertSilence"},
 	reflect.TypeFor[stats.Connectivity]():      {"Rejections", "SecondCluster"},

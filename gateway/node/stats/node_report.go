@@ -24,6 +24,8 @@ type NodeReport struct {
 	Vitals         Vitals   `json:"vitals"`
 	Jobs           []Job    `json:"jobs"`
 	LastAbort      Abort    `json:"last_abort,omitzero"`
+	// DataEvents holds the latest flushes and restores of the node's clients, oldest first.
+	DataEvents []audit.DataEvent `json:"data_events,omitempty"`
 	Details
 	// ClockOffset is not part of the report, but is set by its recipient; see Received.
 	ClockOffset ClockOffset `json:"-"`
@@ -176,6 +178,9 @@ const RemainingKeys = -1
 
 // Details holds the parts of a report that are included only on request.
 type Details struct {
+	// PeerHistory is what the node has kept of the charts of another node; see PeerHistories.
+	PeerHistory *Series `json:"peer_history,omitempty"`
+
 	Commands  []Command     `json:"commands,omitempty"`
 	KeySurvey *Survey       `json:"key_survey,omitempty"`
 	Log       []LogLine     `json:"log,omitempty"`

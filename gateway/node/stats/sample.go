@@ -11,17 +11,18 @@ type Metric int
 
 // The metrics. Values from several nodes are summed.
 const (
-	Commands  Metric = iota // commands per second
-	Reads                   // read-only commands per second
-	Errors                  // error replies per second
-	BytesIn                 // bytes per second from clients
-	BytesOut                // bytes per second to clients
-	Memory                  // bytes in use
-	Clients                 // connected clients
-	CPU                     // cores in use, such as 1.5
-	Hits                    // lookups per second that found their key
-	Misses                  // lookups per second that did not
-	Evictions               // keys evicted per second
+	Commands      Metric = iota // commands per second
+	Reads                       // read-only commands per second
+	Errors                      // error replies per second
+	BytesIn                     // bytes per second from clients
+	BytesOut                    // bytes per second to clients
+	Memory                      // bytes in use
+	Clients                     // connected clients
+	CPU                         // cores in use, such as 1.5
+	Hits                        // lookups per second that found their key
+	Misses                      // lookups per second that did not
+	Evictions                   // keys evicted per second
+	ShardCommands               // commands per second that the node's shards run, whichever node has received them
 	// These are the parts of Errors that have the codes in errorKinds.
 	UnavailableErrors
 	UnknownErrors
@@ -44,7 +45,7 @@ var errorKinds = map[string]Metric{
 // MetricNames holds the JSON names of the metrics.
 var MetricNames = [NumMetrics]string{
 	"commands", "reads", "errors", "in", "out", "memory", "clients", "cpu", "hits", "misses", "evictions",
-	"unavailable_errors", "unknown_errors", "memory_errors", "denied_errors", "coverage",
+	"shard_commands", "unavailable_errors", "unknown_errors", "memory_errors", "denied_errors", "coverage",
 }
 
 // NumBuckets is the number of buckets in a Histogram.

@@ -29,6 +29,7 @@ type Sampler struct {
 	next int // index of the oldest sample in ring, which is overwritten next
 
 	History    History
+	Peers      PeerHistories
 	ShardRates Rates // commands per second, by shard
 	Survey     Surveyor
 	Access     atomic.Pointer[Access] // probed outside the event loops; nil until then
@@ -42,8 +43,8 @@ type Sampler struct {
 	keyCounters []keyCounters // the latest values, by shard
 }
 
-// keyCounters holds a shard's counters for Hits, Misses and Evictions.
-type keyCounters [3]uint64
+// keyCounters holds a shard's counters for Hits, Misses, Evictions and ShardCommands.
+type keyCounters [4]uint64
 
 // sample holds the counter values at a point in time, given in Unix milliseconds.
 type sample struct {
@@ -140,7 +141,7 @@ func (s *Sampler) keyCounterGrowth() (growth keyCounters) {
 			s.keyCounters = append(s.keyCounters, keyCounters{})
 		}
 		stats := h.Stats()
-		latest := keyCounters{stats.Hits.Load(), stats.Misses.Load(), stats.Evicted.Load()}
+		latest := keyCounters{stats.Hits.Load(), stats.Misses.Load(), stats.Evicted.Load(), stats.CommandCount.Load()}
 		for i, n := range latest {
 			growth[i] += n - min(n, s.keyCounters[shard][i])
 		}

@@ -199,6 +199,10 @@ func (im *Importer) runAction(
 			return Status{}, err
 		}
 		return im.callJobNode(strings.Join(append([]string{opCompare}, ignored...), opSeparator))
+	case len(args) == 1 && action == "merged": // Its only effect is an entry in the audit log.
+		if keys, ok := num.ParseInt(args[0]); ok && keys >= 0 {
+			return Status{Phase: phases.None}, nil
+		}
 	case len(args) > 0:
 	case action == "files":
 		return Status{Phase: phases.Connecting}, im.beginUpload(connected, requestedBy)

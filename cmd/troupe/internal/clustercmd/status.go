@@ -60,6 +60,7 @@ func (v *statusView) render(
 	showMoves(t, st)
 	showSplits(t, st, nodes, now)
 	showFailovers(t, st, now)
+	showDataEvents(t, nodes, now)
 	if v.listShards {
 		showCatalog(t, st)
 		showShards(t, st, nodes, now)
@@ -207,8 +208,22 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 	}
 }
 
-// eventDisplayPeriod is how long a failover or a split stays in the status output.
+// eventDisplayPeriod is how long a failover, a split, a flush or a restore stays in the status output.
 const eventDisplayPeriod = 24 * time.Hour
+
+func showDataEvents(w io.Writer, reports []stats.NodeReport, now time.Time) {
+	var events []health.Event
+	for i := range reports {
+		events = health.WithDataEvents(events, &reports[i], health.MaxLatestDataEvents)
+	}
+	separator := "\n"
+	for _, e := range slices.Backward(events) {
+		if now.Sub(time.UnixMilli(e.At)) <= eventDisplayPeriod {
+			fmt.Fprintf(w, "%s%s: %s\n", separator, formatAgo(e.At, now), e.Message)
+			separator = ""
+		}
+	}
+}
 
 func showFailovers(w io.Writer, st *control.ClusterStatus, now time.Time) {
 	lines := 0

@@ -76,18 +76,18 @@ func (t *top) show(out io.Writer, st *control.ClusterStatus, now time.Time) erro
 
 // showLoad writes a line for each node that responded, and a total.
 func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.NodeReport) {
-	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
+	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS\tON SHARDS/S")
 	var total stats.Sample
 	line := func(name string, sample *stats.Sample, processors int) {
 		p99 := "-"
 		if latency := sample.Latency.Quantile(0.99); latency > 0 {
 			p99 = latency.Round(time.Microsecond).String()
 		}
-		fmt.Fprintf(w, "%s\t%.0f\t%s\t%s\t%.0f %%\t%.0f\n",
+		fmt.Fprintf(w, "%s\t%.0f\t%s\t%s\t%.0f %%\t%.0f\t%.0f\n",
 			name, sample.Values[stats.Commands], p99,
 			cli.FormatBytes(float64(sample.Values[stats.Memory])),
 			100*sample.Values[stats.CPU]/float32(max(processors, 1)),
-			sample.Values[stats.Clients])
+			sample.Values[stats.Clients], sample.Values[stats.ShardCommands])
 	}
 	slices.SortFunc(nodes, func(a, b stats.NodeReport) int { return cmp.Compare(a.Number, b.Number) })
 	processors := 0

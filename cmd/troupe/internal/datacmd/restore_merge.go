@@ -75,6 +75,7 @@ func (m *mergeRun) verifyFile(path string) (err error) {
 // apply merges an RDB file into the cluster.
 func (m *mergeRun) apply(path string) error {
 	m.began, m.evictedBefore = time.Now(), m.evictedKeys()
+	defer m.recordEvent()
 	switch err := m.load(path); {
 	case errors.Is(err, errClusterFull):
 		return fmt.Errorf("%w\nThe merge is incomplete. Raise maxmemory, add nodes or delete keys, and then run "+

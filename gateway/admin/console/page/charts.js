@@ -4,7 +4,9 @@ import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
 import { view, history, chartedNode, chartedSecond, darkMode, selectedRange, navigate } from './state.js'
 import { chartFont, themeColor } from './components.js'
-import { formatBytes, formatLatency, formatMillis, formatPercent, formatRate } from './format.js'
+import {
+  formatBytes, formatLatency, formatMillis, formatPercent, formatRate, formatTime, formatTimeOrDate,
+} from './format.js'
 import { percentile } from './histogram.js'
 
 const MIN_LATENCY_MILLIS = 0.001 // the bottom of the logarithmic axis
@@ -36,11 +38,26 @@ const hitRatio = (hits, misses) => hits + misses ? hits / (hits + misses) : null
 // isIncomplete reports whether a total lacks a node that was running; see stats.Coverage.
 const isIncomplete = coverage => !chartedNode.value && coverage > 0 && coverage < COMPLETE_COVERAGE
 
+// nodeLoad is a node's command rate. It is not a sum, because a command for a local shard is a part of both rates.
+export const nodeLoad = stats => Math.max(stats.commands, stats.shard_commands)
+const loadAt = ({ commands, shard_commands }, i) =>
+  commands[i] == null ? null : nodeLoad({ commands: commands[i], shard_commands: shard_commands[i] })
+
+function describeCommands(stats) {
+  if (chartedNode.value && nodeLoad(stats)) return `${formatRate(stats.commands).trim()}/s from its own clients`
+  return stats.commands ? formatPercent(stats.reads / stats.commands) + ' reads' : 'idle'
+}
+
+// endedAt returns the time of the last sample of a node that no longer reports, in milliseconds, and otherwise 0.
+const endedAt = data => chartedNode.value && !chartedSecond(view.value).coverage && 1000 * (data?.times.at(-1) ?? 0)
+
 const CHARTS = [
   {
-    name: 'Commands', baseline: 'commands', lines: data => [data.values.commands], format: formatRate,
-    value: stats => formatRate(stats.commands) + '/s',
-    caption: stats => stats.commands ? formatPercent(stats.reads / stats.commands) + ' reads' : 'idle',
+    name: 'Commands', baseline: 'commands', format: formatRate,
+    lines: ({ values }) => chartedNode.value ? [values.commands.map((_, i) => loadAt(values, i)), values.commands] :
+      [values.commands],
+    value: stats => formatRate(chartedNode.value ? nodeLoad(stats) : stats.commands) + '/s',
+    caption: describeCommands,
   },
   {
     name: 'Errors', color: 'critical-text', lines: data => [data.values.errors], format: formatRate,
@@ -91,7 +108,7 @@ const chartData = computed(() => {
 
 // displayedStats returns the hovered sample, or else the latest one.
 function displayedStats(data) {
-  const i = hoveredIndex.value
+  const i = hoveredIndex.value < 0 && endedAt(data) ? data.times.length - 1 : hoveredIndex.value
   if (i < 0 || i >= data.times.length) return chartedSecond(view.value)
   const values = Object.fromEntries(Object.entries(data.values).map(([name, list]) => [name, list[i]]))
   return { ...values, p50: data.p50[i] || 0, p99: data.p99[i] || 0 }
@@ -204,7 +221,7 @@ function Plot({ chart, data }) {
       observer.disconnect()
       plot.current.destroy()
     }
-  }, [darkMode.value])
+  }, [darkMode.value, lines.length])
   useEffect(() => { plot.current.setData([data.times, ...lines]) }, [data])
   return html`<div class="plot" ref=${container} onPointerLeave=${() => { hoveredIndex.value = -1 }}></div>`
 }
@@ -227,7 +244,7 @@ function TimeAxis({ data }) {
         </span>`}
       ${ticks.map(at => html`
         <span style=${{ left: 100 * (at - data.from) / duration + '%' }}>${label(new Date(at * 1000))}</span>`)}
-      <span class="end">now</span>
+      <span class="end">${endedAt(data) ? formatTime(endedAt(data)) : 'now'}</span>
     </p>`
 }
 
@@ -248,6 +265,10 @@ function NodeChoice() {
 }
 
 function CoverageNote({ data }) {
+  if (data && chartedNode.value && !chartedSecond(view.value).coverage) {
+    const figures = endedAt(data) ? ` These are its last figures, up to ${formatTimeOrDate(endedAt(data))}.` : ''
+    return html`<span id="last-minutes" class="text-warn">This node is not reporting.${figures}</span>`
+  }
   if (!data?.values.coverage.some(isIncomplete)) return null
   return html`
     <span id="incomplete" class="muted">

@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals'
 import { html } from './html.js'
 import { view, screenArgument } from './state.js'
+import { nodeLoad } from './charts.js'
 import { CommandButton, PrefillButton } from './command-line.js'
 import { RebalanceLink, describePlan } from './rebalance.js'
 import { ProgressBar, Prose, ScreenHeader, nodeURL, squareGrid } from './components.js'
@@ -119,7 +120,7 @@ function NodeCard({ node, styles }) {
         <span class="muted">Share</span>
         <span class="wide">${describeShare(node) || '–'}</span>
         <span class="muted">Load</span>
-        <span><b>${formatRate(stats.commands)}</b>/s</span>
+        <span><b>${formatRate(nodeLoad(stats))}</b>/s</span>
       </div>
       <div class="actions">
         <a class="button safe" href=${nodeURL(node.name)}>Details</a><${NodeActions} node=${node}/>

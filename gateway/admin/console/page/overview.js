@@ -128,7 +128,8 @@ function GettingStarted() {
 
 export function Overview() {
   const { findings, tasks, events, backup, placement } = view.value
-  if (findings[0].level == 'unused') return html`<${GettingStarted}/>`
+  const flushed = events.some(event => event.label?.startsWith('FLUSH')) // The node is then empty, but not new.
+  if (findings[0].level == 'unused' && !flushed) return html`<${GettingStarted}/>`
   return html`
     <div class="overview">
       <div class="findings">

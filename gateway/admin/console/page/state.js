@@ -137,6 +137,7 @@ function extendHistory(latest) {
   const series = history.value, { at } = latest, stats = chartedSecond(latest)
   const now = Math.floor(at / 1000), next = series.from + series.latency.length
   if (series.step != 1 || now < next) return
+  if (chartedNode.value && !stats.coverage) return // The last minutes of a node that has failed stay in view.
   if (now - next > 5 && stats.coverage) {
     loadHistory()
     return
