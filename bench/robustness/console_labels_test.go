@@ -15,7 +15,7 @@ func TestConsoleOfIdleClusterWithLongNames(t *testing.T) {
 	}
 	c.start(c.nodes...)
 	page := openTab(t, fmt.Sprint("http://127.0.0.1:", c.nodes[0].consolePort))
-	page.awaitText(".chart", "no commands")
+	page.awaitText(".chart", "no clients served")
 	const fitting = `[...document.querySelectorAll(".shard-map text")]
 		.filter(e => e.getComputedTextLength() <= e.parentNode.width.baseVal.value).map(e => e.textContent).sort()`
 	if got := page.eval(fitting); got != "…cache-n1,…cache-n2,…cache-n3" {

@@ -369,10 +369,13 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	var patterns stats.Patterns
 	sum, complete := stats.Survey{At: math.MaxInt64}, true
+	topo := c.cfg.Topology.Load()
+	missing := topo.Shards()
 	for _, n := range c.watcher.gather(r.Context(), 1, c.now().Unix(), "PATTERNS") {
 		if n.KeySurvey == nil {
 			continue
 		}
+		missing -= topo.ShardCount(topology.MemberNumber(n.Number))
 		sum.At, complete = min(sum.At, n.KeySurvey.At), complete && n.KeySurvey.At != 0
 		sum.Seen += n.KeySurvey.Seen
 		sum.Total += n.KeySurvey.Total
@@ -386,7 +389,10 @@ func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	}
 	sum.Patterns = filterReadable(c.scopeOf(r), patterns.List(), func(p stats.Pattern) string { return p.Name })
 	sum.Largest = filterReadable(c.scopeOf(r), sum.Largest, func(k stats.KeySize) string { return k.Name })
-	writeJSON(w, sum)
+	writeJSON(w, struct {
+		stats.Survey
+		MissingShards int `json:"missing_shards"` // those whose primaries have not responded
+	}{sum, missing})
 }
 
 // logDays is how many days of logs the console shows.

@@ -34,7 +34,9 @@ type view struct {
 	ReplicationFactor int                   `json:"replication_factor"`
 	Limit             int64                 `json:"memory_limit"` // total memory limit of all nodes, in bytes
 	Backup            *stats.Backup         `json:"backup"`       // nil if backups are off
-	// BackupUnknown is true if Backup must not be shown, because the nodes cannot know the state of backups.
+	// Quorum is false if the serving node has lost quorum, so that most of the view is incomplete or out of date.
+	Quorum bool `json:"quorum"`
+	// BackupUnknown is true if the state in Backup must not be shown, because the nodes cannot know it.
 	BackupUnknown bool `json:"backup_unknown"`
 	// Headroom says how much more data the cluster can hold. It is empty if that is unknown.
 	Headroom string        `json:"headroom"`
@@ -188,7 +190,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 		s.ShardReplicas = st.Shards[i].ShardReplicas
 	}
 	v.Baseline, v.Backup = clusterBaseline(c.Nodes), c.Backup()
-	v.BackupUnknown = len(c.Nodes) == 0 || c.BackupUnknown(v.Backup)
+	v.Quorum, v.BackupUnknown = st.Quorum, len(c.Nodes) == 0 || !st.Quorum
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
 	v.Tasks = append(w.syncs.replicationTasks(&c, now), v.Tasks...)
 	v.Placement, v.Hub = health.ExplainPlacement(&c), st.Placement.Hub

@@ -117,6 +117,10 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 	} else if b.State == stats.BackupFenced {
 		point = "the archive has the restore points of another cluster"
 	}
+	if !st.Quorum {
+		fmt.Fprintf(w, "\nThe state of backups is unknown without quorum. As far as this node knows, %s.\n", point)
+		return
+	}
 	fmt.Fprintf(w, "\nBackups to %s: %s; %s.\n", b.URL, b.State, point)
 	if b.Usage.Bytes > 0 {
 		fmt.Fprintf(w, "%s This cluster's owner ID is %s.\n", health.DescribeUsage(b.Usage), b.Owner.ID)

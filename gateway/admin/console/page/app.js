@@ -4,7 +4,7 @@ import { signal } from '@preact/signals'
 import { html } from './html.js'
 import {
   SCREENS, TIME_RANGES, view, lastUpdate, screen, timeRange, history, selectedRange, loginPrompt, unlockedUntil, clock,
-  chartedNode, darkMode, writable, headline, followCluster, navigate, logIn,
+  chartedNode, darkMode, writable, headline, outage, followCluster, navigate, logIn,
 } from './state.js'
 import { CommandLine, outputOpen } from './command-line.js'
 import { Prose, StatusIcon, Tabs, onEnter } from './components.js'
@@ -85,7 +85,7 @@ const Vitals = ({ stats }) => html`
   <div class="vitals">
     <span><${Sparkline} metric="commands"/><b>${formatRate(stats.commands)}/s</b></span>
     ${stats.errors >= 0.5 && html`<span><b>${formatRate(stats.errors)}/s</b>errors</span>`}
-    <span><b>${formatLatency(stats.p99)}</b>p99</span>
+    ${view.value.quorum && html`<span><b>${formatLatency(stats.p99)}</b>p99</span>`}
     <span><${Sparkline} metric="memory"/><b>${formatBytes(stats.memory)}</b></span>
     <span><b>${formatCount(stats.clients)}</b>${stats.clients == 1 ? 'client' : 'clients'}</span>
   </div>`
@@ -117,6 +117,9 @@ function Banner() {
       ${expanded ? html`<${ShardMap}/>` : html`<${Vitals} stats=${view.value.last_second}/>`}
     </section>`
 }
+
+const PartialNote = () => outage.value && !['settings', 'node'].includes(screen.value) && html`
+  <p id="partial" class="text-warn">This screen is incomplete or out of date, because ${outage.value}.</p>`
 
 const SHORTCUTS = [
   ...Object.entries(SCREEN_KEYS).map(([key, name]) => ['g ' + key, capitalize(name)]),
@@ -152,7 +155,7 @@ function App() {
   return html`
     <${Header}/>
     <${Banner}/>
-    <main><${COMPONENTS[screen.value]}/></main>
+    <main><${PartialNote}/><${COMPONENTS[screen.value]}/></main>
     <${CommandLine} onHelp=${toggleHelp}/>
     <${Help}/>
     <${Confirmation}/>`

@@ -93,6 +93,7 @@ export function Backups() {
     return html`
       <${ScreenHeader} summary="The state of backups is unknown."
         hint="The command troupe backup list reads an archive without the cluster"/>
+      ${backup && html`<${Archive} key=${backup.url} backup=${backup}/>`}
       <${AuditLog}/>`
   }
   const hint = backup ? `Backups are ${backup.state}${backup.reason ? ': ' + backup.reason : ''}` :

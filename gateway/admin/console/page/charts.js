@@ -67,7 +67,7 @@ const CHARTS = [
   {
     name: 'Latency, p99', baseline: 'p99', logarithmic: true, lines: data => [data.p99, data.p50], format: formatMillis,
     value: stats => formatLatency(stats.p99),
-    caption: stats => stats.p50 ? 'p50 ' + formatMillis(stats.p50) : 'no commands',
+    caption: stats => stats.p50 ? 'p50 ' + formatMillis(stats.p50) : 'no clients served',
   },
   {
     name: 'Hit ratio', format: percent => percent + '%', range: [0, 100],

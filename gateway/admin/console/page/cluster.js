@@ -1,7 +1,7 @@
 // The Cluster screen: where shards and replicas are, and whether it is safe to stop a node.
 import { signal } from '@preact/signals'
 import { html } from './html.js'
-import { view, screenArgument } from './state.js'
+import { view, outage, screenArgument } from './state.js'
 import { nodeLoad } from './charts.js'
 import { CommandButton, PrefillButton } from './command-line.js'
 import { RebalanceLink, describePlan } from './rebalance.js'
@@ -82,6 +82,7 @@ function describeNode(node, down, shardCount) {
 }
 
 export function NodeActions({ node }) {
+  if (!view.value.quorum) return null // The catalog would refuse them.
   const name = quoteArgument(node.name)
   if (node.state == 'down') return html`<${CommandButton} command=${'TROUPE REMOVE ' + name}>Remove node…<//>`
   return view.value.nodes.length > 1 && node.state == 'up' && html`
@@ -91,7 +92,7 @@ export function NodeActions({ node }) {
 // describeShare compares a node's part of the cluster's data with its part of the capacity of the nodes that are up.
 export function describeShare(node) {
   const { nodes } = view.value, capacity = sumOf(nodes.filter(other => other.state == 'up'), 'capacity')
-  if (node.state != 'up' || !node.capacity) return ''
+  if (node.state != 'up' || !node.capacity || outage.value) return ''
   const data = formatPercent(node.bytes / (sumOf(nodes, 'bytes') || 1))
   return `${data} of data, ${formatPercent(node.capacity / capacity)} of capacity`
 }
@@ -103,6 +104,7 @@ function NodeCard({ node, styles }) {
   const served = select(shard => shard.primary == node.number)
   const isSyncing = shard => shard.syncing.includes(node.number)
   const replicated = select(shard => shard.in_sync.includes(node.number)), syncing = select(isSyncing)
+  const unavailable = (down || !view.value.quorum) && served.length > 0
   const lacking = served.filter(i => shards[i].under_replicated).length
   return html`
     <div class=${'card' + (down || node.age > STALE_MILLIS ? ' stale' : '')} id=${'node-' + node.number}>
@@ -110,23 +112,24 @@ function NodeCard({ node, styles }) {
         <a class="node-link" href=${nodeURL(node.name)}>${node.name}</a>
         <span class=${down ? 'text-critical' : 'muted'}>${describeNode(node, down, served.length)}</span>
       </h3>
-      <div class="node-stats">
-        <span class="muted">CPU</span>
-        <b>${formatPercent(cpuFraction(node))}</b>
-        <${ProgressBar} fraction=${cpuFraction(node)}/>
-        <span class="muted">Memory</span>
-        <span><b>${formatBytes(stats.memory)}</b> of ${formatBytes(node.memory_limit)}</span>
-        <${ProgressBar} fraction=${stats.memory / (node.memory_limit || 1)}/>
-        <span class="muted">Share</span>
-        <span class="wide">${describeShare(node) || '–'}</span>
-        <span class="muted">Load</span>
-        <span><b>${formatRate(nodeLoad(stats))}</b>/s</span>
-      </div>
+      ${node.age < 0 ? html`<p class="muted padded">It has not reported its CPU, memory and load.</p>` : html`
+        <div class="node-stats">
+          <span class="muted">CPU</span>
+          <b>${formatPercent(cpuFraction(node))}</b>
+          <${ProgressBar} fraction=${cpuFraction(node)}/>
+          <span class="muted">Memory</span>
+          <span><b>${formatBytes(stats.memory)}</b> of ${formatBytes(node.memory_limit)}</span>
+          <${ProgressBar} fraction=${stats.memory / (node.memory_limit || 1)}/>
+          <span class="muted">Share</span>
+          <span class="wide">${describeShare(node) || '–'}</span>
+          <span class="muted">Load</span>
+          <span><b>${formatRate(nodeLoad(stats))}</b>/s</span>
+        </div>`}
       <div class="actions">
         <a class="button safe" href=${nodeURL(node.name)}>Details</a><${NodeActions} node=${node}/>
       </div>
       <h4>
-        Primary for ${plural(served.length, 'shard')}${down && served.length > 0 && ' (unavailable)'}
+        Primary for ${plural(served.length, 'shard')}${unavailable && ' (unavailable)'}
         ${!down && lacking > 0 && html`, <b class="text-warn">${lacking} under-replicated</b>`}
       </h4>
       <${ShardGrid} numbers=${served} styleOf=${styles.primary}/>
@@ -145,17 +148,19 @@ function ShardCard() {
   const { shards, nodes } = view.value
   const number = Math.min(selectedShard.value, shards.length - 1), shard = shards[number] // The node may lag a split.
   const primary = nodeByNumber(shard.primary), replicas = namesOf(shard.in_sync)
+  const cause = view.value.quorum ? `${primary?.name || 'its primary'} is not responding` : outage.value
   return html`
     <div class="card minor">
       <h3>Shard ${number}<span class="muted">slots ${shard.slots[0]} to ${shard.slots[1]}</span></h3>
       <p>
-        ${shard.up ? `Primary: ${primary?.name}` : `Unavailable: ${primary?.name || 'its primary'} is not responding`}
+        ${shard.up ? `Primary: ${primary?.name}` : `Unavailable: ${cause}`}
         ${replicas ? `. Replicas: ${replicas}.` : '. No replicas.'}
         ${shard.syncing.length > 0 && ` Syncing to ${namesOf(shard.syncing)}.`}
         ${shard.under_replicated && html` <b class="text-warn">Under-replicated.</b>`}
         ${shard.no_room && ' No node has room for a replica.'}
       </p>
-      <p class="muted">${plural(shard.keys, 'key')}, ${formatBytes(shard.bytes)}, ${formatRate(shard.rate)}/s</p>
+      ${shard.up && html`
+        <p class="muted">${plural(shard.keys, 'key')}, ${formatBytes(shard.bytes)}, ${formatRate(shard.rate)}/s</p>`}
       ${shard.to && html`
         <p>
           ${shard.split_at ? `Splitting off slots ${shard.split_at} to ${shard.slots[1]}` : 'Moving'}
@@ -172,7 +177,7 @@ function ShardCard() {
 
 function CatalogCard() {
   const { nodes } = view.value, voters = nodes.filter(node => node.is_voter), up = voters.filter(isResponsive).length
-  const spare = up - Math.floor(voters.length / 2) - 1
+  const spare = view.value.quorum ? up - Math.floor(voters.length / 2) - 1 : -1
   const noSpare = spare < 0 && voters.length ? 'Quorum is lost.' : 'Losing any voter would lose quorum.'
   return html`
     <div class="card minor">
@@ -184,7 +189,8 @@ function CatalogCard() {
     </div>`
 }
 
-const BalanceCard = ({ planned, headroom }) => html`
+const BalanceCard = ({ planned, headroom }) => outage.value ? html`
+  <div class="card minor"><h3>Capacity and balance</h3><p>Unknown, because ${outage.value}.</p></div>` : html`
   <div class="card minor">
     <h3>Capacity and balance</h3>
     ${headroom && html`<p>${headroom}</p>`}
@@ -227,7 +233,7 @@ export function Cluster() {
   const shown = matching.length ? matching : nodes, compact = shown.length > MAX_DETAILED_NODES
   return html`
     <${ScreenHeader} summary=${advice} hint=${compact ? 'Busiest nodes first' : reason}><${Legend}/><//>
-    ${placement && html`
+    ${view.value.quorum && placement && html`
       <p id="placement" class="padded">
         <b>${placement.summary}</b> <span class="muted"><${Prose} text=${placement.detail}/></span>
       </p>`}
@@ -238,6 +244,7 @@ export function Cluster() {
       <div class="columns thirds">
         <${ShardCard}/><${CatalogCard}/><${BalanceCard} planned=${planned} headroom=${headroom}/>
       </div>`}
-    ${compact && headroom && html`<p class="padded">${headroom}</p>`}
-    ${commands.join && html`<p class="muted padded">Add a node: <code>${commands.join}</code></p>`}`
+    ${compact && !outage.value && headroom && html`<p class="padded">${headroom}</p>`}
+    ${view.value.quorum && commands.join && html`
+      <p class="muted padded">Add a node: <code>${commands.join}</code></p>`}`
 }

@@ -243,7 +243,8 @@ function BulkDelete({ query }) {
 
 const isScanOf = query => ['db', 'pattern', 'type'].every(field => scan.value?.[field] == query[field])
 
-function scanSummary({ keys, scanned, state }, total) {
+function scanSummary({ keys, scanned, state, error }, total) {
+  if (error && !keys.size) return 'Partial result: the scan has failed.'
   const found = plural(keys.size, 'key')
   if (state == 'complete') return keys.size ? `${found}. The scan is complete.` : 'No matching keys.'
   const covered = Math.max(keys.size, Math.min(scanned, total ?? scanned))

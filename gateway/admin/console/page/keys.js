@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import { html } from './html.js'
-import { view, database, screenArgument, navigate, runCommand, getJSON } from './state.js'
+import { view, database, outage, screenArgument, navigate, runCommand, getJSON } from './state.js'
 import { HotKeys, InlineBar, KeyLink, ScreenHeader, onEnter, usePolling } from './components.js'
 import { parseName, toPattern } from './bytes.js'
 import { formatBytes, formatCount, formatPercent, formatSeconds, plural } from './format.js'
@@ -19,17 +19,23 @@ const survey = signal(null) // the response from /key-patterns
 const keyCounts = signal(null) // the number of keys by database, or null if it could not be read
 const typeFilter = signal('')
 
+const keyCount = db => outage.value ? undefined : keyCounts.value?.get(db)
+
 async function countKeys() {
   const { failed, value } = await runCommand(['INFO', 'keyspace'])
   keyCounts.value = failed ? null : new Map([...value.matchAll(/^db(\d+):keys=(\d+)/gm)].map(([, db, n]) => [+db, +n]))
 }
 
+function describeSurvey({ at, seen = 0, total = 0, missing_shards: missing }) {
+  if (missing) return `The keys of ${missing} of ${view.value.shards.length} shards are out of reach, and not counted.`
+  return at ? `All keys were scanned ${formatSeconds(Math.max(0, view.value.at - at) / 1000)} ago.` :
+    `Scanned ${formatCount(seen)} of ${formatCount(total)} keys…`
+}
+
 // MemoryByPrefix lists groups of keys with similar names, such as user:*, by memory usage in all databases.
 function MemoryByPrefix() {
   usePolling(1, async () => { survey.value = await getJSON('/key-patterns').catch(() => survey.value) })
-  const { patterns, at, seen, total } = survey.value || { patterns: [], seen: 0, total: 0 }
-  const status = at ? `All keys were scanned ${formatSeconds(Math.max(0, view.value.at - at) / 1000)} ago.` :
-    `Scanned ${formatCount(seen)} of ${formatCount(total)} keys…`
+  const { patterns = [], missing_shards: missing } = survey.value || {}, status = describeSurvey(survey.value || {})
   return html`
     <table id="memory-by-prefix">
       <thead>
@@ -39,6 +45,7 @@ function MemoryByPrefix() {
         </tr>
       </thead>
       <tbody>
+        ${missing > 0 && html`<tr><td class="text-warn wrap" colspan="4">${status}</td></tr>`}
         ${patterns.slice(0, 20).map(pattern => html`
           <tr key=${pattern.name}>
             <td><${KeyLink} name=${pattern.name}/></td>
@@ -46,7 +53,7 @@ function MemoryByPrefix() {
             <td><${InlineBar} fraction=${pattern.bytes / (patterns[0].bytes || 1)}/>${formatBytes(pattern.bytes)}</td>
             <td class="right wide-only">${formatPercent(1 - pattern.volatile / pattern.keys)}</td>
           </tr>`)}
-        <tr><td class="muted" colspan="4">${status}</td></tr>
+        ${!missing && html`<tr><td class="muted" colspan="4">${status}</td></tr>`}
       </tbody>
     </table>`
 }
@@ -69,7 +76,7 @@ const Filters = ({ text }) => html`
         onChange=${event => { database.value = +event.target.value }}>
       ${Array.from({ length: DATABASES }, (_, db) => html`
         <option value=${db}>
-          Database ${db}${keyCounts.value?.has(db) ? ` (${plural(keyCounts.value.get(db), 'key')})` : ''}
+          Database ${db}${keyCount(db) ? ` (${plural(keyCount(db), 'key')})` : ''}
         </option>`)}
     </select>
     ${!openKey.value && html`
@@ -98,14 +105,15 @@ export function Keys() {
   const browsing = !key && lookup?.db == db && lookup.text == text
   const name = parseName(text), pattern = toPattern(name), isGlob = pattern == name
   const query = { db, pattern, type: typeFilter.value, deletable: isGlob }
+  const totals = `${plural(sumOf(shards, 'keys'), 'key')}, ${formatBytes(sumOf(shards, 'bytes'))}.`
   return html`
-    <${ScreenHeader} summary=${`${plural(sumOf(shards, 'keys'), 'key')}, ${formatBytes(sumOf(shards, 'bytes'))}.`}/>
+    <${ScreenHeader} summary=${outage.value ? 'The keys cannot be counted right now.' : totals}/>
     <${Filters} text=${text}/>
     ${key && html`<${KeyValue} key=${key.db + ' ' + key.name}/>`}
     ${browsing && html`
       ${!isGlob && html`<${Failure} error=${lookup.error}/>`}
       <div class=${text ? '' : 'columns key-columns'}>
-        <${KeyBrowser} query=${query} total=${keyCounts.value?.get(db)}/>
+        <${KeyBrowser} query=${query} total=${keyCount(db)}/>
         ${!text && html`<div><${MemoryByPrefix}/><${HotKeys} keys=${view.value.hot_keys}/><${LargestKeys}/></div>`}
       </div>`}`
 }

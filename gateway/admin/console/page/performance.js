@@ -148,6 +148,7 @@ const RangeDetails = ({ details }) => html`
 function summarize(groups, range) {
   if (groups.length) return `Slowest command: ${groups[0].pattern}`
   if (range) return 'No slow commands in this range.'
+  if (!view.value.quorum) return 'This node refuses commands, because it has no quorum.'
   return view.value.last_second.commands ? 'No slow commands.' : 'The cluster is idle.'
 }
 

@@ -1,6 +1,6 @@
 // A preview of the moves that a rebalance would make.
 import { html } from './html.js'
-import { view } from './state.js'
+import { view, outage } from './state.js'
 import { CommandButton } from './command-line.js'
 import { InlineBar, ScreenHeader } from './components.js'
 import { formatBytes, formatCount, formatRate, plural } from './format.js'
@@ -78,6 +78,7 @@ function PlannedMoves() {
 }
 
 export function RebalancePreview() {
+  if (outage.value) return html`<${ScreenHeader} summary=${`The balance is unknown, because ${outage.value}.`}/>`
   const { shards, planned, hub } = view.value
   const bytesOf = move => shards[move.shard].bytes * transferredFraction(shards[move.shard], move)
   const bytes = planned.reduce((sum, move) => sum + bytesOf(move), 0)
