@@ -269,3 +269,46 @@ func TestConsoleSurvivesMissingArguments(t *testing.T) {
 		}
 	}
 }
+
+// TestConsoleHidesTypedSecrets verifies that neither the echo nor the reply has a password, however it is mistyped.
+func TestConsoleHidesTypedSecrets(t *testing.T) {
+	t.Parallel()
+	_, base := startWithConsole(t, "")
+	for _, line := range []string{
+		"AUTH hunter2", "auth a b hunter2", "AUHT hunter2", "AUTHhunter2", "'AUTH hunter2'", "AUTH 'hunter2",
+		"HELLO 3 AUTH a hunter2", "HELLO 3 AUHT a hunter2", "HELLO AUHT a hunter2", "MIGRATE h 1 k 0 1 AUHT hunter2",
+		"CONFIG SET masterauth hunter2", "CONFIG STE requirepass hunter2", "ACL SETUSER a >hunter2",
+		"TROUPE IMPORT START redis://:hunter2@127.0.0.1:1",
+	} {
+		code, got := fetch(t, "POST", base+"/run", `{"line":"`+line+`"}`)
+		if code != http.StatusOK || strings.Contains(got, "hunt") {
+			t.Errorf("%s: got %s", line, got)
+		}
+	}
+	if _, got := fetch(t, "POST", base+"/run", `{"line":"get 'a b'"}`); !strings.Contains(got, `"echo":"get 'a b'"`) {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestConsoleSyntax(t *testing.T) {
+	t.Parallel()
+	_, base := startWithConsole(t, "")
+	_, text := fetch(t, "GET", base+"/syntax", "")
+	var all map[string]struct{ Arguments, Summary string }
+	if err := json.Unmarshal([]byte(text), &all); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{
+		"EXPIRE": "key seconds [NX | XX | GT | LT]", "MSET": "key value [key value ...]", "CONFIG": "subcommand",
+		"LINSERT": "key <BEFORE | AFTER> pivot element", "CONFIG GET": "parameter [parameter ...]",
+	} {
+		if got := all[name].Arguments; got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+	for name, syntax := range all {
+		if syntax.Summary == "" {
+			t.Errorf("%s has no summary, so it may be internal", name)
+		}
+	}
+}

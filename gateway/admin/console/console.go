@@ -222,6 +222,7 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /audit", c.guard.requireFullAccess(c.handleAudit))
 	mux.Handle("GET /archive", c.guard.requireFullAccess(c.handleArchive))
 	mux.Handle("GET /key-patterns", c.guard.requireViewer(c.handleKeyPatterns))
+	mux.Handle("GET /syntax", c.guard.requireViewer(c.handleSyntax))
 	mux.Handle("GET /spanning", c.guard.requireViewer(c.handleSpanning))
 	mux.Handle("GET /hot-keys", c.guard.requireViewer(c.handleHotKeys))
 	mux.Handle("GET /settings",

@@ -37,10 +37,14 @@ type runRequest struct {
 	user    *acl.User
 	remote  string // the browser's address
 	logText string // the text for the node's log; empty if the command modifies nothing
+	echo    string // see runResult.Echo
 }
 
 // runResult is the response to a runRequest.
 type runResult struct {
+	// Echo is the typed line as the page may show it. It is empty if the line could not be examined.
+	Echo string `json:"echo,omitempty"`
+
 	Text   string `json:"text"`  // formatted like redis-cli
 	Value  any    `json:"value"` // the reply as strings, numbers and lists; maps are flat lists of pairs
 	Failed bool   `json:"failed"`
@@ -67,6 +71,7 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	result := c.execute(r.Context(), &req)
+	result.Echo = req.echo
 	// Renew the write deadline, which may have passed while the command was running.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if req.logText != "" && !result.Failed {
@@ -90,6 +95,7 @@ func (c *Console) execute(ctx context.Context, req *runRequest) runResult {
 		var err *resp.ProtocolError
 		// The leading space forces inline parsing.
 		if args, _, err = parser.Next([]byte(" "+req.Line+"\n"), &limits); err != nil {
+			req.echo = echoOfMalformed(c.cfg.Table, req.Line)
 			return failedResult("Unbalanced quotes.")
 		}
 	}
@@ -97,10 +103,11 @@ func (c *Console) execute(ctx context.Context, req *runRequest) runResult {
 		return runResult{}
 	}
 	info, resolveErr := c.cfg.Table.Resolve(args)
-	req.logText = logText(info, args)
+	req.logText, req.echo = logText(info, args), echoOf(c.cfg.Table, req.Line, info, args)
 	switch {
 	case info == nil:
-		return failedResult(string(resolveErr))
+		name, _ := unknownName(c.cfg.Table, args)
+		return failedResult("ERR unknown command '" + name + "'")
 	case info.FullName == "select":
 		return c.selectDB(req, args)
 	case needsConnection(info):

@@ -160,7 +160,7 @@ var secretArgs = map[string]map[string]int{
 	"acl|deluser": {"deluser": math.MaxInt},
 	"acl|getuser": {"getuser": 1},
 	"acl|setuser": {"setuser": math.MaxInt},
-	"auth":        {"auth": 2},
+	"auth":        {"auth": math.MaxInt},
 	"hello":       {"auth": 2},
 	"migrate":     {"auth": 1, "auth2": 2},
 	"config|set": {"alert-webhook": 1, "masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1,
@@ -205,7 +205,33 @@ func Redacted(info *command.Info, args [][]byte) [][]byte {
 			shown[i] = []byte("(redacted)")
 		}
 	}
+	for i := firstUnknownOption(info, args); i < len(shown); i++ {
+		shown[i] = []byte("(redacted)")
+	}
 	return shown
+}
+
+// firstUnknownOption returns the position of an option of HELLO or MIGRATE that may be a mistyped AUTH. The result is
+// at least len(args) if there is none.
+func firstUnknownOption(info *command.Info, args [][]byte) int {
+	var i int
+	var operands map[string]int
+	switch info.FullName {
+	case "hello":
+		i, operands = 1, map[string]int{"2": 0, "3": 0, "auth": 2, "setname": 1}
+	case "migrate":
+		i, operands = 6, map[string]int{"copy": 0, "replace": 0, "auth": 1, "auth2": 2, "keys": len(args)}
+	default:
+		return len(args)
+	}
+	for i < len(args) {
+		n, known := operands[strings.ToLower(string(args[i]))]
+		if !known {
+			break
+		}
+		i += 1 + n
+	}
+	return i
 }
 
 // AppendLoggedQueue appends the slow log arguments for a transaction's queued commands. A transaction with one command

@@ -3,32 +3,50 @@ import { signal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
 import { database, runCommand, view } from './state.js'
+import { Hints, commandName, complete, loadSyntax } from './completion.js'
 
 const PLACEHOLDER = 'Type a command'
 const MAX_ENTRIES = 200
 
 export const outputOpen = signal(false)
 const entries = signal([]) // commands with their replies
-const typedCommands = [] // for the arrow keys
+const typedLine = signal('')
+const typedEntries = [] // for the arrow keys
 let typedIndex = 0
 let lastSelect = Promise.resolve() // settles when the most recently typed SELECT has been answered
 
 const prompt = db => `db${db}>`
 
-// runAndShow runs a command in the database db, and displays it with its reply.
-export async function runAndShow(command, db = database.value) {
+// newEntry shows only the name of a command, until the node has said which of its arguments are secrets.
+const newEntry = command => ({ echo: `${commandName(command) ?? ''} …`.trim() })
+
+// recall returns the line of an entry up to its first hidden part, so that no placeholder is run by mistake.
+const recall = entry => entry?.line ?? entry?.echo.replace(/(\S*\(redacted\)|…).*/s, '') ?? ''
+
+// runAndShow runs a command in the database db, and displays it with its reply. It returns the result of runCommand.
+export async function runAndShow(command, db = database.value, entry = newEntry(command)) {
   outputOpen.value = true
-  const entry = { command, db }
-  entries.value = [...entries.value.slice(-MAX_ENTRIES), entry]
+  entries.value = [...entries.value.slice(-MAX_ENTRIES), Object.assign(entry, { db })]
   Object.assign(entry, await runCommand(command, db))
+  if (entry.echo == command) entry.line = command
   database.value = entry.selected ?? database.value
   entries.value = [...entries.value]
+  return entry
+}
+
+function setLine(line) {
+  const input = document.getElementById('command')
+  input.value = typedLine.value = line
+  input.focus()
 }
 
 // runTyped runs a typed command once its database is known. It waits only for SELECT, so that the user can still kill a
 // slow script.
 function runTyped(command) {
-  const answered = lastSelect.then(() => runAndShow(command))
+  const entry = newEntry(command)
+  if (typedEntries.length == MAX_ENTRIES) typedEntries.shift()
+  typedIndex = typedEntries.push(entry)
+  const answered = lastSelect.then(() => runAndShow(command, database.value, entry))
   if (/^\W*select\b/i.test(command)) lastSelect = answered
 }
 
@@ -43,43 +61,48 @@ export function CommandButton({ command, db, children }) {
 
 // PrefillButton puts the start of a command into the command line, for the user to complete.
 export function PrefillButton({ command, children }) {
-  const prefill = () => {
-    const input = document.getElementById('command')
-    input.value = command
-    input.focus()
-  }
+  const prefill = () => setLine(command)
   return html`<button class="button safe" data-command=${command + '…'} onClick=${prefill}>${children}</button>`
 }
 
 function handleKey(event) {
   const input = event.target
   if (event.key == 'Enter' && input.value.trim()) {
-    typedIndex = typedCommands.push(input.value)
     runTyped(input.value)
-    input.value = ''
-  } else if (event.key == 'ArrowUp' && typedIndex > 0) {
-    input.value = typedCommands[--typedIndex]
+    setLine('')
+  } else if (event.key == 'Tab' && !event.shiftKey && complete(input.value)) {
+    setLine(complete(input.value))
     event.preventDefault()
-  } else if (event.key == 'ArrowDown' && typedIndex < typedCommands.length) {
-    input.value = typedCommands[++typedIndex] || ''
+  } else if (event.key == 'ArrowUp' && typedIndex > 0) {
+    setLine(recall(typedEntries[--typedIndex]))
+    event.preventDefault()
+  } else if (event.key == 'ArrowDown' && typedIndex < typedEntries.length) {
+    setLine(recall(typedEntries[++typedIndex]))
   }
+}
+
+function handleFocus() {
+  loadSyntax()
+  if (entries.value.length) outputOpen.value = true
 }
 
 export function CommandLine({ onHelp }) {
   const output = useRef()
+  useEffect(() => { loadSyntax() }, [])
   useEffect(() => { if (output.current) output.current.scrollTop = 1e9 }, [entries.value, outputOpen.value])
   const replyClass = entry => entry.locked ? 'text-warn' : entry.failed ? 'text-critical' : 'muted'
   return html`
     <section id="command-line" class=${outputOpen.value ? 'open' : ''}>
       <div id="output" ref=${output} aria-live="polite">
         ${entries.value.map(entry => html`
-          <div>${prompt(entry.db)} ${entry.command}</div>
+          <div>${prompt(entry.db)} ${entry.echo}</div>
           <div class=${replyClass(entry)}>${entry.text ?? '…'}</div>`)}
       </div>
+      <${Hints} line=${typedLine.value} onChoose=${setLine}/>
       <label>
         <span id="prompt">${prompt(database.value)}</span>
         <input id="command" placeholder=${PLACEHOLDER} aria-label="Command" spellcheck="false" autocomplete="off"
-          onKeyDown=${handleKey} onFocus=${() => { if (entries.value.length) outputOpen.value = true }}/>
+          onKeyDown=${handleKey} onFocus=${handleFocus} onInput=${event => { typedLine.value = event.target.value }}/>
         <span id="connection">
           <span>Connected to ${view.value?.self}</span>
           <button onClick=${onHelp}>? Shortcuts</button>
