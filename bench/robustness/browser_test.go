@@ -91,9 +91,10 @@ func (page *tab) typeCommand(command string) {
 	page.do(chromedp.Focus("#command"), chromedp.KeyEvent(command+"\r"))
 }
 
-// open navigates to one of the console's screens.
+// open navigates to one of the console's screens. It first takes back any unsaved edit.
 func (page *tab) open(screen string) {
 	page.t.Helper()
+	page.eval(`document.querySelectorAll("[data-edit] :is(input, textarea)").forEach(e => e.value = e.defaultValue)`)
 	page.eval(`(location.hash = "` + screen + `")`)
 }
 

@@ -4,6 +4,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
 import { database, runCommand, view } from './state.js'
 import { Hints, commandName, complete, loadSyntax } from './completion.js'
+import { mayDiscard } from './unsaved.js'
 
 const PLACEHOLDER = 'Type a command'
 const MAX_ENTRIES = 200
@@ -29,7 +30,10 @@ export async function runAndShow(command, db = database.value, entry = newEntry(
   entries.value = [...entries.value.slice(-MAX_ENTRIES), Object.assign(entry, { db })]
   Object.assign(entry, await runCommand(command, db))
   if (entry.echo == command) entry.line = command
-  database.value = entry.selected ?? database.value
+  if ((entry.selected ?? database.value) != database.value) {
+    if (await mayDiscard()) database.value = entry.selected
+    else Object.assign(entry, { locked: true, text: 'Not executed: there is an unsaved edit.' })
+  }
   entries.value = [...entries.value]
   return entry
 }

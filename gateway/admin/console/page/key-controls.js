@@ -3,6 +3,7 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { html } from './html.js'
 import { isTruncated } from './bytes.js'
 import { capitalize, formatBytes, formatSeconds } from './format.js'
+import { guarded, trackSave } from './unsaved.js'
 import { FORMAT_NAMES, MAX_VALUE_BYTES, gunzip, gzip, isGzip, showValue } from './value-formats.js'
 
 const SHOWN_LENGTH = 50e3 // characters of a value that are drawn at first, and added by "Show more"
@@ -57,13 +58,14 @@ export function Form({ fields, action, submit, onCancel, safe }) {
   useEffect(() => { if (onCancel) form.current.elements[0].focus() }, [])
   const onSubmit = event => {
     event.preventDefault()
-    run(() => submit(...[...form.current.querySelectorAll('input')].map(input => input.value)))
+    const send = async () => submit(...[...form.current.querySelectorAll('input')].map(input => input.value))
+    run(() => safe ? send() : trackSave(form.current, send()))
   }
   return html`
-    <form class="key-form" ref=${form} onSubmit=${onSubmit}>
+    <form class="key-form" ref=${form} data-edit=${safe ? null : true} onSubmit=${onSubmit}>
       ${Object.entries(fields).map(([label, text]) => html`
-        <label><span class="muted">${label}</span><input class="mono" name=${label} key=${text} defaultValue=${text}
-          autocomplete="off" autocapitalize="none" spellcheck=${false}/></label>`)}
+        <label key=${label}><span class="muted">${label}</span><input class="mono" name=${label} key=${text}
+          defaultValue=${text} autocomplete="off" autocapitalize="none" spellcheck=${false}/></label>`)}
       <button class=${safe ? 'button safe' : 'button'}>${action}</button>
       ${onCancel && html`<${LinkButton} onClick=${onCancel}>Cancel<//>`}
       <${Failure} error=${error}/>
@@ -75,9 +77,10 @@ export const Pager = ({ cursors, setCursors, next, children }) => html`
   <div class="actions pager">
     <span class="muted">${children}</span>
     ${cursors.length > 1 && html`
-      <${LinkButton} key="previous" onClick=${() => setCursors(cursors.slice(0, -1))}>Previous<//>`}
+      <${LinkButton} key="previous" onClick=${guarded(() => setCursors(cursors.slice(0, -1)))}>Previous<//>`}
     ${next != null && html`
-      <${LinkButton} key="next" onClick=${() => next != cursors.at(-1) && setCursors([...cursors, next])}>Next<//>`}
+      <${LinkButton} key="next"
+        onClick=${guarded(() => next != cursors.at(-1) && setCursors([...cursors, next]))}>Next<//>`}
   </div>`
 
 // Table shows rows of cells, of which the first is a name. It shows nothing if there are no rows.
@@ -94,12 +97,12 @@ function Editor({ shown, save, onClose }) {
   const onSubmit = event => {
     event.preventDefault()
     run(async () => {
-      if (area.current.value != draft) await save(shown.parse(area.current.value))
+      if (area.current.value != draft) await trackSave(event.target, save(shown.parse(area.current.value)))
       onClose()
     })
   }
   return html`
-    <form onSubmit=${onSubmit}>
+    <form data-edit onSubmit=${onSubmit}>
       <textarea class="mono" ref=${area} aria-label="Value" spellcheck=${false} defaultValue=${draft}
         rows=${Math.min(20, draft.split('\n', 20).length + 2)}/>
       <div class="actions"><button class="button">Save</button><${LinkButton} onClick=${onClose}>Cancel<//></div>

@@ -6,6 +6,7 @@ import { formatBytes, plural } from './format.js'
 import { Failure, Form, LinkButton, Pager, Table, Value, useLoad } from './key-controls.js'
 import { read, readReplies, valueOf } from './key-requests.js'
 import { MAX_VALUE_BYTES } from './value-formats.js'
+import { guarded } from './unsaved.js'
 
 const MAX_CONTAINER_BYTES = 256 << 10 // of memory; the text can be several times as long
 const MAX_LISTED_MEMBERS = 10e3 // No command lists only some of an object's names.
@@ -75,9 +76,10 @@ function PathValue({ of: key, path, open, change }) {
 }
 
 export function Document({ of: key, change }) {
-  const [paths, setPaths] = useState(['$']), path = paths.at(-1), open = next => setPaths([...paths, next.trim()])
+  const [paths, setPaths] = useState(['$']), path = paths.at(-1)
+  const go = guarded(setPaths), open = next => go([...paths, next.trim()])
   return html`
     <${Form} fields=${{ Path: path }} action="Show" submit=${open} safe/>
-    ${paths.length > 1 && html`<p><${LinkButton} onClick=${() => setPaths(paths.slice(0, -1))}>Back<//></p>`}
+    ${paths.length > 1 && html`<p><${LinkButton} onClick=${() => go(paths.slice(0, -1))}>Back<//></p>`}
     <${PathValue} key=${path} of=${key} path=${path} open=${open} change=${change}/>`
 }

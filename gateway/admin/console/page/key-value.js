@@ -12,6 +12,7 @@ import { confirmEdit, edit, read, readReplies, valueOf, withShrinkingCount } fro
 import { SKETCHES, Sketch } from './key-sketches.js'
 import { ConsumerGroups } from './key-streams.js'
 import { COLLECTIONS, COORDINATES, TTLForm } from './key-types.js'
+import { guarded, mayDiscard } from './unsaved.js'
 import { MAX_VALUE_BYTES } from './value-formats.js'
 
 const PAGE_ELEMENTS = 100
@@ -119,10 +120,13 @@ function Element({ of: key, type, id, onRemove }) {
     <${Failure} error=${failure}/>`
 }
 
+// addInputs converts the texts of a type's addFields. Only names can be quoted, because quotes are ordinary characters
+// in a value.
+export const addInputs = (type, texts) => texts.map((text, i) => i || type.appends ? fromText(text) : parseName(text))
+
 function AddForm({ of: key, type, onClose }) {
   const submit = async (...texts) => {
-    // Only names can be quoted, because quotes are ordinary characters in a value.
-    const inputs = texts.map((text, i) => i || type.appends ? fromText(text) : parseName(text))
+    const inputs = addInputs(type, texts)
     const old = type.appends ? { checks: [key.typeReply] } : await readElement(key, type, inputs[0])
     if (old.exists) throw new Error(`Not added: this ${type.unit[0]} already exists. Open it to change it.`)
     await change(key, [await type.add(key, ...inputs)], old.checks)
@@ -149,7 +153,7 @@ function Collection({ of: key, type }) {
     <tr>
       <td class="mono">
         ${isTruncated(id) ? `(${formatBytes(id.size)}, too long to open) ${preview(id)}` : html`
-          <button aria-expanded=${id === openID} onClick=${() => setOpenID(id === openID ? null : id)}>
+          <button aria-expanded=${id === openID} onClick=${guarded(() => setOpenID(id === openID ? null : id))}>
             ${preview(id)}
           </button>`}
       </td>
@@ -163,7 +167,7 @@ function Collection({ of: key, type }) {
       </tr>`}`
   return html`
     <div class="actions">
-      <input class="filter" placeholder=${label} aria-label=${label} onKeyDown=${onEnter(search)}/>
+      <input class="filter" placeholder=${label} aria-label=${label} onKeyDown=${onEnter(guarded(search))}/>
       <button class="button safe" onClick=${() => setAdding(true)}>Add ${type.unit[0]}…</button>
     </div>
     ${adding && html`<${AddForm} of=${key} type=${type} onClose=${() => setAdding(false)}/>`}
@@ -192,7 +196,7 @@ const VIEWS = {
 function Views({ of: key }) {
   const views = VIEWS[key.type] ?? { Elements }, names = Object.keys(views), [name, select] = useState(names[0])
   return html`
-    ${names.length > 1 && html`<${Choice} options=${names} selected=${name} onSelect=${select}/>`}
+    ${names.length > 1 && html`<${Choice} options=${names} selected=${name} onSelect=${guarded(select)}/>`}
     <${views[name]} of=${key} change=${(commands, checks) => change(key, commands, checks)}/>`
 }
 
@@ -216,6 +220,10 @@ export function KeyValue() {
     await change(key, [seconds ? ['EXPIRE', name, seconds] : ['PERSIST', name]])
     setSettingTTL(false)
   }
+  // The editor of a string survives a reload. That of an element does not if the element has left the page.
+  const reloadOnRequest = async () => {
+    if (key.type == 'string' && await read(db, 'TYPE', name) == 'string' || await mayDiscard()) await reload(key)
+  }
   const browsePrefix = () => navigate('keys', formatName(prefixPattern(name.replace(/:[^:]*$/, ':'))))
   return html`
     <div class="key-value">
@@ -223,7 +231,7 @@ export function KeyValue() {
         <b class="mono">${preview(name)}</b>
         <span class="muted">${type ? facts.filter(Boolean).join(', ') : 'This key no longer exists.'}</span>
         <${LinkButton} onClick=${browsePrefix}>Keys with this prefix<//>
-        <${LinkButton} onClick=${() => run(() => reload(key))}>Reload<//>
+        <${LinkButton} onClick=${() => run(reloadOnRequest)}>Reload<//>
         ${type && html`
           <button class="button safe" onClick=${() => setSettingTTL(true)}>Change TTL…</button>
           <button class="button" onClick=${() => run(remove)}>Delete key…</button>`}

@@ -1,6 +1,6 @@
 // The Keys screen: the key browser, the page of a key, and the keys that take the most memory or time.
 import { signal } from '@preact/signals'
-import { useEffect } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import { html } from './html.js'
 import { view, database, outage, screenArgument, navigate, runCommand, getJSON } from './state.js'
 import { HotKeys, InlineBar, KeyLink, ScreenHeader, onEnter, usePolling } from './components.js'
@@ -8,8 +8,10 @@ import { parseName, toPattern } from './bytes.js'
 import { formatBytes, formatCount, formatPercent, formatSeconds, plural } from './format.js'
 import { KeyBrowser, forgetScan, updateScannedKey } from './key-browser.js'
 import { Failure, useLoad } from './key-controls.js'
+import { NewKey } from './key-create.js'
 import { KeyValue, TYPES, loadKey, openKey, typeLabel } from './key-value.js'
 import { sumOf } from './lists.js'
+import { mayDiscard } from './unsaved.js'
 
 const DATABASES = 16
 const KEY_COUNT_SECONDS = 5 // how often the keys of each database are counted
@@ -70,10 +72,15 @@ function LargestKeys() {
     </table>`
 }
 
+async function selectDatabase({ target }) {
+  const db = +target.value
+  if (await mayDiscard()) database.value = db
+  target.value = database.value
+}
+
 const Filters = ({ text }) => html`
   <div class="actions key-filters">
-    <select id="database" aria-label="Database" value=${database.value}
-        onChange=${event => { database.value = +event.target.value }}>
+    <select id="database" aria-label="Database" value=${database.value} onChange=${selectDatabase}>
       ${Array.from({ length: DATABASES }, (_, db) => html`
         <option value=${db}>
           Database ${db}${keyCount(db) ? ` (${plural(keyCount(db), 'key')})` : ''}
@@ -92,6 +99,14 @@ const Filters = ({ text }) => html`
 
 export function Keys() {
   const text = screenArgument.value, db = database.value, { shards } = view.value, key = openKey.value
+  const [creating, setCreating] = useState(false), [created, setCreated] = useState(0)
+  const openCreated = name => {
+    setCreating(false)
+    forgetScan()
+    countKeys()
+    if (name == text) setCreated(created + 1)
+    else navigate('keys', name)
+  }
   usePolling(KEY_COUNT_SECONDS, countKeys)
   useEffect(() => forgetScan, [])
   useEffect(() => () => { openKey.value = null }, [db, text])
@@ -101,13 +116,16 @@ export function Keys() {
   const { data: lookup } = useLoad(async () => {
     const error = text && await loadKey(text, db).catch(failure => failure.message)
     return { db, text, error }
-  }, [db, text])
+  }, [db, text, created])
   const browsing = !key && lookup?.db == db && lookup.text == text
   const name = parseName(text), pattern = toPattern(name), isGlob = pattern == name
   const query = { db, pattern, type: typeFilter.value, deletable: isGlob }
   const totals = `${plural(sumOf(shards, 'keys'), 'key')}, ${formatBytes(sumOf(shards, 'bytes'))}.`
   return html`
-    <${ScreenHeader} summary=${outage.value ? 'The keys cannot be counted right now.' : totals}/>
+    <${ScreenHeader} summary=${outage.value ? 'The keys cannot be counted right now.' : totals}>
+      <button class="button safe" onClick=${() => setCreating(true)}>New key…</button>
+    <//>
+    ${creating && html`<${NewKey} db=${db} onCreate=${openCreated} onCancel=${() => setCreating(false)}/>`}
     <${Filters} text=${text}/>
     ${key && html`<${KeyValue} key=${key.db + ' ' + key.name}/>`}
     ${browsing && html`

@@ -36,14 +36,15 @@ function notesFor(setting) {
 
 function SettingRow({ setting }) {
   const { name, value, fixed } = setting
-  const save = async newValue => {
-    await runAndShow(`CONFIG SET ${name} ${quoteArgument(newValue)}`)
+  const save = async (newValue, input) => {
+    const { failed } = await runAndShow(`CONFIG SET ${name} ${quoteArgument(newValue)}`)
+    if (!failed) input.defaultValue = newValue
     refresh()
   }
   return html`
     <tr>
       <td class="mono">${isModified(setting) ? html`<b>${name}</b>` : name}</td>
-      <td>
+      <td data-edit>
         <input class="mono" key=${value} aria-label=${name} type=${SECRET_NAMES.test(name) ? 'password' : 'text'}
           autocomplete="off" placeholder="none" defaultValue=${value} readOnly=${fixed} onKeyDown=${onEnter(save)}/>
       </td>

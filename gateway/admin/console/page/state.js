@@ -1,6 +1,7 @@
 // The console's shared state, and the requests that keep it up to date.
 import { signal, computed, effect } from '@preact/signals'
 import { confirmAction } from './confirm.js'
+import { mayDiscard } from './unsaved.js'
 
 export const SCREENS = [
   'overview', 'cluster', 'performance', 'keys', 'live', 'clients', 'tasks', 'backups', 'users', 'log', 'settings',
@@ -177,7 +178,10 @@ export function navigate(name, argument = '') {
   location.hash = name + (argument && '/' + encodeURIComponent(argument))
 }
 
+let routedURL = location.href
+
 function route() {
+  routedURL = location.href
   const [name, argument] = location.hash.slice(1).split('/')
   screen.value = SCREENS.includes(name) || name == 'node' ? name : 'overview'
   try {
@@ -186,7 +190,12 @@ function route() {
     screenArgument.value = argument // It has a % that starts no escape.
   }
 }
-addEventListener('hashchange', route)
+addEventListener('hashchange', async () => {
+  const requested = location.href
+  if (requested == routedURL) return
+  if (await mayDiscard()) route()
+  else if (location.href == requested) window.history.pushState(null, '', routedURL)
+})
 route()
 
 effect(() => {
