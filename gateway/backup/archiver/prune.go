@@ -104,12 +104,12 @@ func (p *pruner) keepFrom(ctx context.Context, at time.Time) error {
 	if err != nil {
 		return err
 	}
-	defects, err := p.archive.NewAuditor().Check(ctx, oldest)
+	err = p.archive.CheckPresence(ctx, oldest, func(_, _ int64) {})
 	switch {
+	case isDamage(err):
+		return fmt.Errorf("the point to keep is damaged, because %w", err)
 	case err != nil:
 		return err
-	case len(defects) > 0:
-		return fmt.Errorf("the point to keep is damaged, because %w", defects[0].ObjectError)
 	case oldest.Repair.Pending():
 		return fmt.Errorf("the point to keep is damaged, because %s", oldest.Repair.Cause)
 	}

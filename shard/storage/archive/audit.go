@@ -39,9 +39,11 @@ func (d *Defect) Affects(r *Range) bool {
 type Auditor struct {
 	archive *Archive
 	// read makes the Auditor verify the checksum of each object too.
-	read bool
-	seed maphash.Seed
-	dirs map[uint64]auditedDirectory // by index; only those that the last point needed
+	read     bool
+	requests int                     // limits the manifests that are checked at a time
+	progress func(done, total int64) // counts manifests
+	seed     maphash.Seed
+	dirs     map[uint64]auditedDirectory // by index; only those that the last point needed
 }
 
 // auditedDirectory is the result of checking the manifests of one directory, and their changes.
@@ -54,7 +56,10 @@ type auditedDirectory struct {
 
 // NewAuditor returns an Auditor for the points of a, which must be checked in ascending order.
 func (a *Archive) NewAuditor() *Auditor {
-	return &Auditor{archive: a, seed: maphash.MakeSeed(), dirs: map[uint64]auditedDirectory{}}
+	return &Auditor{
+		archive: a, requests: maxAuditRequests, progress: func(_, _ int64) {}, seed: maphash.MakeSeed(),
+		dirs: map[uint64]auditedDirectory{},
+	}
 }
 
 // ReadBack is like Auditor.Check, but also reads every object and verifies its checksum.
@@ -62,6 +67,25 @@ func (a *Archive) ReadBack(ctx context.Context, m *Manifest) ([]Defect, error) {
 	auditor := a.NewAuditor()
 	auditor.read = true
 	return auditor.Check(ctx, m)
+}
+
+// CheckPresence is like Auditor.Check for an operator who is waiting. It returns the first defect as an *ObjectError.
+func (a *Archive) CheckPresence(ctx context.Context, m *Manifest, progress func(done, total int64)) error {
+	auditor := a.NewAuditor()
+	auditor.requests, auditor.progress = maxRequests, progress
+	return firstDefect(auditor.Check(ctx, m))
+}
+
+// CheckBases is the part of CheckPresence that needs only two requests. It covers the base backups and the state.
+func (a *Archive) CheckBases(ctx context.Context, m *Manifest) error {
+	return firstDefect(a.NewAuditor().checkSnapshots(ctx, m))
+}
+
+func firstDefect(defects []Defect, err error) error {
+	if len(defects) > 0 {
+		return defects[0].ObjectError
+	}
+	return err
 }
 
 // Check returns defects that cover all damaged ranges of m, and its state. After an error of the store, it returns
@@ -79,6 +103,7 @@ func (au *Auditor) Check(ctx context.Context, m *Manifest) ([]Defect, error) {
 				defects = append(defects, d)
 			}
 		}
+		au.progress(int64(end-m.FirstNeeded()), int64(m.Number+1-m.FirstNeeded()))
 		first = end
 	}
 	slices.SortFunc(defects, func(a, b Defect) int { return cmp.Compare(a.Name, b.Name) })
@@ -135,7 +160,7 @@ func (au *Auditor) checkDirectory(ctx context.Context, first, last uint64) error
 	}
 	var mu sync.Mutex // guards dir.defects
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(maxAuditRequests)
+	group.SetLimit(au.requests)
 	for number := max(first, dir.through+1); number <= last && groupCtx.Err() == nil; number++ {
 		group.Go(func() error {
 			defects, err := au.checkChanges(groupCtx, number, sizes)
