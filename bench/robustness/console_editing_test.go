@@ -85,13 +85,18 @@ func TestConsoleKeepsUnsavedEdit(t *testing.T) {
 	page.fill("textarea", "draft")
 	const mayUnload = `dispatchEvent(new Event("beforeunload", { cancelable: true }))`
 	page.awaitValue(mayUnload, "false")
+	// chromedp sends the events of one key separately, so the last one could press the dialog's Cancel button.
+	enter := func(selector, text string) {
+		page.eval(`Object.assign(document.querySelector("` + selector + `"), { value: "` + text + `" })
+			.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter" }))`)
+	}
 	for _, leave := range []func(){
 		func() { page.click("nav a", "Cluster") },
 		func() { page.eval(`history.back()`) },
 		func() { page.click(".elements button", "second") },
 		func() { page.click(".key-value button", "Reload") },
-		func() { page.submit(".key-value .filter", "s") },
-		func() { page.typeCommand("SELECT 1") },
+		func() { enter(".key-value .filter", "s") },
+		func() { enter("#command", "SELECT 1") },
 		func() { page.eval(`(database.value = 2, database.dispatchEvent(new Event("change")))`) },
 	} {
 		leave()

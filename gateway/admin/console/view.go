@@ -192,7 +192,9 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	v.Baseline, v.Backup = clusterBaseline(c.Nodes), c.Backup()
 	v.Quorum, v.BackupUnknown = st.Quorum, len(c.Nodes) == 0 || !st.Quorum
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
-	v.Tasks = append(w.syncs.replicationTasks(&c, now), v.Tasks...)
+	if st.Quorum { // No repair can finish without it.
+		v.Tasks = append(w.syncs.replicationTasks(&c, now), v.Tasks...)
+	}
 	v.Placement, v.Hub = health.ExplainPlacement(&c), st.Placement.Hub
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)
 	v.Second, v.Findings, v.Hot = newSecondStats(&total), health.Evaluate(&c), health.HotKeys(c.Nodes)
