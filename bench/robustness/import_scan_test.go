@@ -210,7 +210,9 @@ func TestImportRefusesHalfPermittedSource(t *testing.T) {
 	} {
 		url := restrictSource(t, "EA", source)
 		mustDoAt(t, source, append([]string{"ACL", "SETUSER", "importer"}, strings.Fields(rules)...)...)
-		troupeImport(t, node, 1, want, url, "--yes")
+		if out := troupeImport(t, node, 1, want, url, "--yes"); strings.Contains(out, "Warning") {
+			t.Errorf("%s: the refusal came with a warning:\n%s", rules, out)
+		}
 		unchanged()
 	}
 	renamed := startRedis(t, "--rename-command", "XINFO", "", "--rename-command", "FUNCTION", "hidden").Addr

@@ -251,6 +251,9 @@ func (s *scanner) awaitNotifications(ctx context.Context) error {
 
 // describeNotifications sets the status's warning about the notifications of all masters.
 func (a *attempt) describeNotifications(s *Status) {
+	if a.ctx.Err() != nil { // The attempt has closed its own subscriptions.
+		return
+	}
 	var silent []string
 	var problem error
 	lost := false
