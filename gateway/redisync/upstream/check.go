@@ -89,26 +89,35 @@ type checker struct {
 	result        Check
 }
 
-func (c *checker) run(ctx context.Context) error {
+// runPass opens new connections, calls prepare, and then calls visit with each database selected.
+func (c *checker) runPass(ctx context.Context, prepare func() error, visit func(sourceHasDB bool) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
 	if err := c.connect(ctx); err != nil {
 		return err
 	}
+	if err := prepare(); err != nil {
+		return err
+	}
+	for c.db = 0; c.db < keyspace.Databases; c.db++ {
+		sourceHasDB, err := c.selectDatabase()
+		if err == nil {
+			err = visit(sourceHasDB)
+		}
+		if err != nil {
+			return cmp.Or(context.Cause(c.ctx), err)
+		}
+	}
+	return concurrently(c.links, func(l **masterLink) error { return (*l).checkCurrent(ctx) })
+}
+
+func (c *checker) beginComparison() error {
 	if c.WithoutPSYNC {
 		if err := c.prepareRepair(); err != nil {
 			return err
 		}
 	}
-	if err := c.compareLibraries(); err != nil {
-		return err
-	}
-	for c.db = 0; c.db < keyspace.Databases; c.db++ {
-		if err := c.compareDatabase(); err != nil {
-			return cmp.Or(context.Cause(c.ctx), err)
-		}
-	}
-	return concurrently(c.links, func(l **masterLink) error { return (*l).checkCurrent(ctx) })
+	return c.compareLibraries()
 }
 
 func (c *checker) connect(ctx context.Context) error {
@@ -117,7 +126,7 @@ func (c *checker) connect(ctx context.Context) error {
 		return err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
-	c.local = &checkConn{conn: client.NewConn(conn), name: "this cluster"}
+	c.local, c.sources = &checkConn{conn: client.NewConn(conn), name: "this cluster"}, nil
 	for _, l := range c.links {
 		source, err := l.connect(ctx)
 		if err != nil {
@@ -168,22 +177,27 @@ func (c *checker) sameLibraries(exact bool) (bool, error) {
 	return slices.Equal(libraryCodes(lists), libraryCodes([]client.Value{local})), cmp.Or(err, c.job.checkNoConflict())
 }
 
-func (c *checker) compareDatabase() error {
+// selectDatabase selects c.db on all connections, and reports whether the source has that database.
+func (c *checker) selectDatabase() (bool, error) {
 	c.differing = map[string]bool{}
 	selectDB, sourceHasDB := request{"SELECT", strconv.Itoa(c.db)}, true
 	if _, err := c.local.doOne(selectDB); err != nil {
-		return err
+		return false, err
 	}
 	// An ERR reply to SELECT means that the source has no such database, as in a Redis Cluster.
 	for i := 0; i < len(c.sources) && c.db > 0 && sourceHasDB; i++ {
 		replies, err := c.sources[i].do(selectDB)
 		if err != nil {
-			return err
+			return false, err
 		}
 		if sourceHasDB = replies[0].Kind != client.Error; !sourceHasDB && !hasErrorPrefix(replies[0], "ERR") {
-			return c.sources[i].failure(selectDB, replies[0])
+			return false, c.sources[i].failure(selectDB, replies[0])
 		}
 	}
+	return sourceHasDB, nil
+}
+
+func (c *checker) compareDatabase(sourceHasDB bool) error {
 	for i := 0; i < len(c.sources) && sourceHasDB; i++ {
 		err := c.sources[i].scan(func(keys []probe) error {
 			keys = slices.DeleteFunc(keys, func(p probe) bool { return c.links[i].isUnowned([]byte(p.key)) })
@@ -195,10 +209,15 @@ func (c *checker) compareDatabase() error {
 			return err
 		}
 	}
+	return c.scanCluster(sourceHasDB, func(source int, keys []probe) error { return c.compare(source, keys, false) })
+}
+
+// scanCluster calls visitByOwner with each page of the cluster's keys in the current database.
+func (c *checker) scanCluster(sourceHasDB bool, visit func(source int, keys []probe) error) error {
 	return c.local.scan(func(keys []probe) error {
 		c.result.ClusterKeys += int64(len(keys))
 		c.reportProgress()
-		return c.findExtraKeys(keys, sourceHasDB)
+		return c.visitByOwner(keys, sourceHasDB, visit)
 	})
 }
 
@@ -206,9 +225,8 @@ func (c *checker) reportProgress() {
 	c.job.updateStatus(func(s *Status) { s.Check = &Check{Keys: c.result.Keys, ClusterKeys: c.result.ClusterKeys} })
 }
 
-// findExtraKeys reports those of the cluster's keys that are missing from the source. sourceHasDB is false if the
-// source does not have the current database at all.
-func (c *checker) findExtraKeys(keys []probe, sourceHasDB bool) error {
+// visitByOwner calls visit with the keys that belong to each master, and reports those that no master can have.
+func (c *checker) visitByOwner(keys []probe, sourceHasDB bool, visit func(source int, keys []probe) error) error {
 	bySource := make([][]probe, len(c.sources))
 	for _, p := range keys {
 		if source := c.layout.owner([]byte(p.key)); source != noOwner && sourceHasDB {
@@ -218,7 +236,7 @@ func (c *checker) findExtraKeys(keys []probe, sourceHasDB bool) error {
 		}
 	}
 	for i, probes := range bySource {
-		if err := c.compare(i, probes, false); err != nil {
+		if err := visit(i, probes); err != nil {
 			return err
 		}
 	}

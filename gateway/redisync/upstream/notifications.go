@@ -52,6 +52,7 @@ type notificationState struct {
 	writes        int64  // notifications that a client has caused
 	lastWrite     string // the event and the key of the latest one
 	lost          bool   // some notifications have been lost since the last check began
+	full          bool   // some keys have not fit in the cluster since then
 	interruptions int64  // subscriptions that have ended
 	// problem is the reason why the scanner is not subscribed, or nil if it is.
 	problem error
@@ -256,15 +257,18 @@ func (a *attempt) describeNotifications(s *Status) {
 	}
 	var silent []string
 	var problem error
-	lost := false
+	lost, full := false, false
 	for _, l := range a.links {
 		n := l.scanner.changes.state()
-		lost, problem = lost || n.lost, cmp.Or(problem, n.problem)
+		lost, full, problem = lost || n.lost, full || n.full, cmp.Or(problem, n.problem)
 		if n.writes == 0 {
 			silent = append(silent, l.addr)
 		}
 	}
 	switch {
+	case full:
+		s.Notifications = "some changes were not copied, because a node has reached maxmemory. Run `troupe import " +
+			"check` to delete stale keys and copy those changes"
 	case problem != nil:
 		s.Notifications = "the import receives no keyspace notifications, because " + problem.Error() + ". The " +
 			"switch takes longer, because it has to copy the changes"

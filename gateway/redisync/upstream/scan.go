@@ -351,7 +351,7 @@ func (s *scanner) copyChanged(conn *checkConn, changed [keyspace.Databases][]str
 		}
 		for batch := range slices.Chunk(keys, maxDumpKeys) { // A check gets its turn between the batches.
 			n, err := s.copyKeys(conn, db, batch)
-			if err != nil {
+			if err != nil && !errors.Is(err, errNoRoom) {
 				return 0, err
 			}
 			bytes += n
@@ -362,20 +362,26 @@ func (s *scanner) copyChanged(conn *checkConn, changed [keyspace.Databases][]str
 }
 
 // copyKeys gives keys the values that they now have at the source, and returns the size of those values. The
-// connection must have selected db.
+// connection must have selected db. After errNoRoom, the connection is still usable and all deletions have been made.
 func (s *scanner) copyKeys(conn *checkConn, db int, keys []string) (bytes int, err error) {
 	s.copying.Lock()
 	defer s.copying.Unlock()
+	var noRoom error
 	err = s.dump(conn, keys, func(group []dumpedKey) error {
 		for _, k := range group {
 			bytes += len(k.payload)
 		}
-		return s.store(db, group...)
+		if err := s.store(db, group...); !errors.Is(err, errNoRoom) {
+			return err
+		}
+		noRoom = errNoRoom
+		return nil
 	})
-	return bytes, err
+	return bytes, cmp.Or(err, noRoom)
 }
 
-// store replaces or deletes keys in the cluster. A failure ends the attempt. The caller must hold s.copying.
+// store replaces or deletes keys in the cluster. If a value does not fit, its key is unchanged and store returns
+// errNoRoom. Any other failure ends the attempt. The caller must hold s.copying.
 func (s *scanner) store(db int, keys ...dumpedKey) error {
 	if err := s.job.awaitActive(s.ctx); err != nil {
 		return err
@@ -389,8 +395,8 @@ func (s *scanner) store(db int, keys ...dumpedKey) error {
 				[]byte("REPLACE"), []byte("ABSTTL"))
 		}
 	}
-	err := s.applier.run(commands, 1+len(keys), false)
-	if err != nil {
+	err := s.recordIfFull(s.applier.run(commands, 1+len(keys), false))
+	if err != nil && !errors.Is(err, errNoRoom) {
 		s.cancel(err)
 	}
 	return err

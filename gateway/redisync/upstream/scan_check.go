@@ -155,7 +155,7 @@ func (a *attempt) switchAfterComparison(ctx context.Context) error {
 // prepareRepair brings the function libraries up to date, because a change to them sends no notification.
 func (c *checker) prepareRepair() error {
 	for i, l := range c.links {
-		l.scanner.changes.update(func(n *notificationState) { n.lost = false })
+		l.scanner.changes.update(func(n *notificationState) { n.lost, n.full = false, false })
 		if _, err := l.scanner.readCounters(c.sources[i]); err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ func (c *checker) prepareRepair() error {
 		return err
 	}
 	c.job.updateStatus(c.describeNotifications)
-	return s.applier.installLibraries(c.libraries)
+	return s.recordIfFull(s.applier.installLibraries(c.libraries))
 }
 
 // typesWithHiddenState lists the types whose probes do not read all of a value, such as a stream's consumers and their
