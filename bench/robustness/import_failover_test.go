@@ -223,3 +223,18 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 		troupeImport(t, node, 0, "accepts writes", "stop", "--yes")
 	}
 }
+
+func TestImportWarnsOfUninspectedReplica(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	node, source := startNode(t).Addr, startRedis(t).Addr
+	replica := startRedisReplica(t, source)
+	want := "user exists on them: " + replica
+	troupeImport(t, node, 0, want, restrictSource(t, "EA", source))
+	restrictSource(t, "EA", replica)
+	if out := troupeImport(t, node, 0, "are equal", "check"); strings.Contains(out, replica) {
+		t.Errorf("the warning remains:\n%s", out)
+	}
+	runLines(t, replica, "ACL SETUSER importer -info|REPLICAOF NO ONE|SET new 1")
+	troupeImport(t, node, 0, want, "switch")
+}

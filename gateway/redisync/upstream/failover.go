@@ -220,6 +220,7 @@ type sourceReplica struct {
 	conn        *sourceConn // nil unless the server at addr is known to replicate the master
 	savedConfig []string    // the original writeBlockConfig values; nil until the switch starts to change them
 	blocked     bool
+	problem     error // why its role could not be read, or nil
 }
 
 // eachReplica calls f for all replicas of the master concurrently.
@@ -243,10 +244,12 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	for _, addr := range addrs {
 		m.replicas = append(m.replicas, sourceReplica{addr: addr, attached: slices.Contains(attached, addr)})
 	}
+	defer m.link.job.updateStatus(m.warnOfUninspected)
 	return m.eachReplica(func(r *sourceReplica) error {
 		s, err := m.link.dialer.dial(ctx, r.addr)
 		if err != nil {
-			return nil // Skip an unreachable replica. shutdownAdvice warns about it.
+			r.problem = err
+			return nil
 		}
 		follows, err := m.checkReplica(r, s)
 		if follows {
@@ -256,12 +259,31 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	})
 }
 
+// warnOfUninspected updates the warning about replicas whose role is unknown. They do not prevent a switch, because a
+// replica may have been shut down, and those of a managed service may never be reachable.
+func (m *sourceMaster) warnOfUninspected(s *Status) {
+	m.link.uninspected, s.Warning = "", ""
+	for _, r := range m.replicas {
+		if r.problem != nil {
+			m.link.uninspected += fmt.Sprintf("\n  %s: %.200v", r.addr, r.problem)
+		}
+	}
+	for _, l := range m.link.links {
+		s.Warning += l.uninspected
+	}
+	if s.Warning != "" {
+		s.Warning = "Warning: these replicas of the source could not be inspected. If one has been promoted, the " +
+			"cluster lacks its writes. Check their roles, and that the import's user exists on them:" + s.Warning
+	}
+}
+
 // checkReplica reports whether the server at the other end of s replicates the master. It returns an error if that
 // server shows evidence of a failover. It returns false and no error if the server does not respond or is unrelated to
 // the source.
 func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bool, failoverErr error) {
 	info, err := s.info("replication")
 	if err != nil {
+		r.problem = err
 		return false, nil
 	}
 	// After a failover, a server reports its former master's replication ID as master_replid2.

@@ -42,6 +42,7 @@ type masterLink struct {
 	server        *sourceConn
 	stream        io.Reader
 	stopKeepAlive context.CancelFunc
+	uninspected   string // a line for each replica whose role is unknown; guarded by job.mu
 
 	id     atomic.Value // holds a string: the replication ID of the stream
 	offset atomic.Int64 // the offset up to which the stream has been applied

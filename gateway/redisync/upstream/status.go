@@ -35,7 +35,7 @@ type Status struct {
 	UndoPoint time.Time `json:"undo_point,omitzero"`
 	// Skipped describes any source data that is not imported.
 	Skipped string `json:"skipped,omitempty"`
-	// Warning describes any imported data that may not behave as it did at the source.
+	// Warning describes any imported data that may be incomplete, or may not behave as it did at the source.
 	Warning string `json:"warning,omitempty"`
 	// Conflict describes function libraries on which the source's masters disagree. It prevents a check and a switch.
 	Conflict string `json:"conflict,omitempty"`
