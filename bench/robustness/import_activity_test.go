@@ -95,3 +95,26 @@ func TestSwitchToleratesHeartbeatsAndReaders(t *testing.T) {
 	troupeImport(t, node, 0, "may lack their latest writes", args...)
 	expectReply(t, node, "4", "EXISTS", "other", "sorted", "beat:1", "ticks")
 }
+
+func TestSwitchIgnoresHeartbeatsWithExpiry(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	const interval = 50 * time.Millisecond
+	node, source, args := startNode(t).Addr, target.StartRedis8(t).Addr, []string{"switch", "--ignore", "hb*"}
+	runLines(t, source, "SET other 1")
+	troupeImport(t, node, 0, "are equal", restrictSource(t, "E$h", source))
+	repeatLines(t, source, interval, "HSETEX hb1 EX 900 FIELDS 2 a b c d|MSETEX 2 hb2 1 hb3 1 EX 900|"+
+		"INCREX hb4 EX 900|INCREX hb5 BYFLOAT 0.5|HGETEX hb1 EX 900 FIELDS 1 a|HPEXPIRE hb1 900000 FIELDS 1 c")
+	for line, want := range map[string]string{
+		"MSETEX 2 hb2 1 other 1 EX 900": "set other", "GETEX other EX 900": "(GETEX)",
+		"SORT list": "either read or write (SORT)", "SADD hb6 a": "--ignore cannot excuse",
+	} {
+		stop := repeatLines(t, source, interval, line)
+		troupeImport(t, node, 1, want, args...)
+		stop()
+	}
+	runLines(t, source, "CONFIG SET notify-keyspace-events EA")
+	repeatLines(t, source, interval, "SET hb7 1|GETEX hb7 EX 900|GETEX hb7 PERSIST|DELEX hb7|ZADD hb8 INCR 1 a|"+
+		"BITFIELD hb9 INCRBY u32 0 1")
+	troupeImport(t, node, 0, "Switched", args...)
+}

@@ -38,7 +38,7 @@ type changedKeys struct {
 	bytes         int
 	latest        notification
 	ignored       ignoredKeys
-	ignoredCounts map[string]int64 // by event
+	ignoredCounts map[string]int64 // by eventGroup
 	notificationState
 }
 
@@ -79,7 +79,7 @@ func (c *changedKeys) ignore(keys ignoredKeys) {
 	c.ignored, c.ignoredCounts = keys, map[string]int64{}
 }
 
-// ignoredEvents returns how often each event has occurred for the keys of the last call of ignore, since that call.
+// ignoredEvents returns the number of events in each group for the keys of the last call of ignore, since that call.
 func (c *changedKeys) ignoredEvents() map[string]int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,7 +101,7 @@ func (c *changedKeys) observe(db int, event, key string) {
 	case event == "del" && previous == notification{db, "hexpired", key}: // The last field of a hash has expired.
 	case c.ignored.match(key):
 		if len(c.ignoredCounts) < maxIgnoredEvents {
-			c.ignoredCounts[event]++
+			c.ignoredCounts[eventGroup(event)]++
 		}
 	default:
 		c.writes, c.lastWrite = c.writes+1, event+" "+key[:min(len(key), 100)]

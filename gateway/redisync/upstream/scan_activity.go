@@ -58,45 +58,95 @@ var (
 	// otherWrites lists the commands that delete keys at a source, but are not writes of Troupe's own.
 	otherWrites = []string{"cluster|flushslot", "sflush", "trimslots"}
 	// optionalWrites lists the write commands that only read unless they have certain options.
-	optionalWrites = []string{"bitfield", "georadius", "georadiusbymember", "getex", "sort"}
-	// commandEvents holds the event that a command sends, if that is not the command's name.
-	commandEvents = map[string]string{
-		"setex": "set", "psetex": "set", "setnx": "set", "getset": "set", "mset": "set", "hmset": "hset",
-		"hsetnx": "hset", "incr": "incrby", "decr": "incrby", "decrby": "incrby", "zincrby": "zincr",
-		"pexpire": "expire", "expireat": "expire", "pexpireat": "expire", "unlink": "del", "getdel": "del",
+	optionalWrites = []string{"bitfield", "georadius", "georadiusbymember", "getex", "hgetex", "sort"}
+	// eventGroups gives a common name to commands and to the events that they send. A name that is missing stands for
+	// itself. The events of a group must be in one class of notify-keyspace-events, so that the arrival of one shows
+	// that all are enabled.
+	eventGroups = map[string]string{
+		"setex": "set", "psetex": "set", "setnx": "set", "getset": "set", "mset": "set", "msetnx": "set",
+		"msetex": "set", "bitfield": "setbit",
+		"incr": "incrby", "decr": "incrby", "decrby": "incrby", "increx": "incrby", "incrbyfloat": "incrby",
+		"hmset": "hset", "hsetnx": "hset", "hsetex": "hset", "hgetdel": "hdel",
+		"hpexpire": "hexpire", "hexpireat": "hexpire", "hpexpireat": "hexpire", "hpersist": "hexpire",
+		"hgetex": "hexpire", "lpushx": "lpush", "rpushx": "rpush", "zincrby": "zadd", "zincr": "zadd", "geoadd": "zadd",
+		"pexpire": "expire", "expireat": "expire", "pexpireat": "expire", "persist": "expire", "getex": "expire",
+		"unlink": "del", "getdel": "del", "delex": "del",
 	}
 )
 
-// writesSince describes the evidence that a client has written since an earlier record, or returns nil.
+func eventGroup(name string) string { return cmp.Or(eventGroups[name], name) }
+
+// writesSince returns the write commands that clients have run since an earlier record, and separately the
+// optionalWrites that may have written.
 //
 // The counters do not name keys. Calls are attributed to ignored keys only if each has a notification for such a key
 // and the subscription has not been interrupted, because a call for another key would then have been notified too.
-func (now activity) writesSince(before activity, table *command.Table) (evidence []string) {
+func (now activity) writesSince(before activity, table *command.Table) (writes, undecided []string) {
+	events, ignoredCalls := maps.Clone(now.ignoredEvents), int64(0)
+	attribute := func(name string, calls int64) bool {
+		if calls > events[eventGroup(name)] || before.problem != nil || now.interruptions != before.interruptions {
+			return false
+		}
+		events[eventGroup(name)] -= calls
+		return true
+	}
+	for _, name := range slices.Sorted(maps.Keys(now.calls)) {
+		cmd, n := table.ByFullName([]byte(name)), now.calls[name]-before.calls[name]
+		isWrite := cmd != nil && cmd.Flags&command.Write != 0 || slices.Contains(otherWrites, name)
+		if !isWrite || n == 0 || slices.Contains(optionalWrites, name) {
+			continue
+		}
+		if ignored := attribute(name, n); ignored {
+			ignoredCalls += n
+		} else {
+			writes = append(writes, name)
+		}
+	}
+	// ignoredCalls leaves out optionalWrites, because a call that only reads would hide the change of another command.
+	if now.hasChanges && now.lastSave == before.lastSave && now.changes-before.changes == ignoredCalls {
+		return writes, nil
+	}
+	for _, name := range optionalWrites {
+		if n := now.calls[name] - before.calls[name]; n > 0 {
+			if ignored := attribute(name, n); !ignored {
+				undecided = append(undecided, name)
+			}
+		}
+	}
+	return writes, undecided
+}
+
+// checkQuietSince returns an error if a client may have written to the master at addr since an earlier record.
+func (now activity) checkQuietSince(before activity, table *command.Table, addr string) error {
 	for name, n := range before.calls {
 		if now.calls[name] < n {
-			return []string{"or its statistics were reset"}
+			return fmt.Errorf("a client may have written to %s, whose statistics were reset; switch again", addr)
 		}
 	}
-	events, ignoredCalls := maps.Clone(now.ignoredEvents), int64(0)
-	for _, name := range slices.Sorted(maps.Keys(now.calls)) {
-		cmd, event := table.ByFullName([]byte(name)), cmp.Or(commandEvents[name], name)
-		isWrite := cmd != nil && cmd.Flags&command.Write != 0 || slices.Contains(otherWrites, name)
-		switch n := now.calls[name] - before.calls[name]; {
-		case !isWrite || n == 0:
-		case n <= events[event] && before.problem == nil && now.interruptions == before.interruptions:
-			events[event], ignoredCalls = events[event]-n, ignoredCalls+n
-		default:
-			evidence = append(evidence, name)
-		}
-	}
-	if now.hasChanges && now.lastSave == before.lastSave && now.changes-before.changes == ignoredCalls {
-		evidence = slices.DeleteFunc(evidence, func(name string) bool { return slices.Contains(optionalWrites, name) })
-	}
-	for i, name := range evidence {
-		evidence[i] = strings.ToUpper(strings.ReplaceAll(name, "|", " "))
-	}
+	writes, undecided := now.writesSince(before, table)
+	evidence := displayNames(writes)
+	advice := "--ignore cannot excuse these calls, because no keyspace notification could be matched to some of them"
 	if now.writes != before.writes {
 		evidence = append(evidence, fmt.Sprintf("last notification: %q", now.lastWrite))
+		advice = "If the writes to that key may be lost, pass --ignore with it"
 	}
-	return evidence
+	switch {
+	case len(evidence) > 0:
+		return fmt.Errorf("a client wrote to %s after the comparison began (%s); stop all writers, including workers "+
+			"that wait for jobs, and switch again. %s", addr, strings.Join(evidence, ", "), advice)
+	case len(undecided) > 0:
+		return fmt.Errorf("clients of %s ran commands that can either read or write (%s), and its count of changes "+
+			"does not rule out a write. A snapshot or the writes to ignored keys can cause that. Stop those clients, "+
+			"or make them use read-only commands such as SORT_RO and BITFIELD_RO, and switch again",
+			addr, strings.Join(displayNames(undecided), ", "))
+	}
+	return nil
+}
+
+// displayNames converts the names of commands in INFO to the form that clients send.
+func displayNames(names []string) (converted []string) {
+	for _, name := range names {
+		converted = append(converted, strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
+	}
+	return converted
 }

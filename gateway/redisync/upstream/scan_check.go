@@ -89,10 +89,8 @@ func (a *attempt) checkNoWrites(ctx context.Context, before []activity) error {
 		return err
 	}
 	for i, now := range after {
-		if evidence := now.writesSince(before[i], a.job.Server.Table); len(evidence) > 0 {
-			return fmt.Errorf("a client wrote to %s after the comparison began (%s); stop all writers, including "+
-				"workers that wait for jobs, and switch again. If the writes to a key may be lost and send keyspace "+
-				"notifications, pass --ignore with that key", a.links[i].addr, strings.Join(evidence, ", "))
+		if err := now.checkQuietSince(before[i], a.job.Server.Table, a.links[i].addr); err != nil {
+			return err
 		}
 	}
 	return nil
