@@ -1,6 +1,7 @@
 package robustness
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -70,5 +71,20 @@ func TestImportNeverPrintsPassword(t *testing.T) {
 		if code := p.exitCode(t); code != 1 || strings.Contains(p.stdout.String()+p.stderr.String(), "secret") {
 			t.Errorf("%q exited with %d:\n%s%s", args, code, p.stdout.String(), p.stderr.String())
 		}
+	}
+}
+
+func TestImportIsExemptFromClientLimits(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, "--client-query-buffer-limit", "1mb").Addr
+	source, large := startRedis(t, "--rdbcompression", "no").Addr, strings.Repeat("v", 2<<20)
+	for i, url := range []string{restrictSource(t, "EA", source), "redis://" + source} {
+		troupeImport(t, node, 0, "", url, "--yes")
+		mustDoAt(t, source, "RPUSH", "list", large)
+		awaitReply(t, node, strconv.Itoa(i+1), "LLEN", "list")
+		if st := importStatus(t, node); st.Syncs != 1 || st.Phase != phases.Following {
+			t.Errorf("the import from %s was interrupted: %+v", url, st)
+		}
+		runLines(t, node, "CONFIG SET proto-max-bulk-len 1mb") // Only an import with PSYNC is exempt from this one.
 	}
 }

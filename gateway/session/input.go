@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math"
 	"slices"
 
 	"github.com/troupedb/troupe/gateway/eventloop"
@@ -29,13 +30,19 @@ type input struct {
 }
 
 // refresh applies settings that have changed.
-func (in *input) refresh(l *admission.Limits, authed bool) {
+func (in *input) refresh(l *admission.Limits, link *Link, authed bool) {
 	if l == in.settings && in.limits.Unauthenticated == !authed {
 		return
 	}
 	in.settings = l
 	in.limits = resp.DefaultLimits()
 	in.limits.MaxBulk, in.limits.MaxQuery = l.MaxBulk, l.MaxQuery
+	if link.Is(RoleUpstream) {
+		// The upstream server has already accepted the data, so the settings can only raise the limits. A command has
+		// room for a key and a value of the largest size.
+		in.limits.MaxBulk = max(l.MaxBulk, resp.DefaultMaxBulk)
+		in.limits.MaxQuery = max(l.MaxQuery, 2*min(in.limits.MaxBulk, math.MaxInt64/2))
+	}
 	in.limits.Unauthenticated = !authed
 }
 

@@ -165,7 +165,7 @@ func (s *Session) Refresh() {
 	if l != s.input.settings && !s.poster.Closed() {
 		s.refreshUser(l.Users)
 	}
-	s.input.refresh(l, s.Authed || l.Users.NoAuthRequired() && !s.Server.Loading.Active())
+	s.input.refresh(l, s.Link, s.Authed || l.Users.NoAuthRequired() && !s.Server.Loading.Active())
 }
 
 // Info returns a snapshot of the session. It may be called from any goroutine.
