@@ -261,3 +261,14 @@ func TestHideUserDataFromLog(t *testing.T) {
 		t.Error(log)
 	}
 }
+
+func TestConfigWithReplicaofNoOne(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"replicaof no one\n", "replicaof 127.0.0.1 1\nslaveof NO ONE\n"} {
+		n := startCluster(t, 1, writeFile(t, t.TempDir(), "redis.conf", text)).nodes[0]
+		n.mustRun("SET a 1")
+		if got := mustDoAt(t, n.addr(), "CONFIG", "GET", "replicaof").Elems[1].Text; len(got) > 0 {
+			t.Errorf("%q: replicaof is %q", text, got)
+		}
+	}
+}

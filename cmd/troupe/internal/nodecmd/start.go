@@ -102,6 +102,9 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 		return fmt.Errorf("--log-level %s: expected debug, info or warn, or a Redis level: verbose, notice or warning",
 			terminal.Quote(n.level))
 	}
+	if strings.EqualFold(cfg.Settings["replicaof"], "no one") {
+		delete(cfg.Settings, "replicaof")
+	}
 	if cfg.Settings["replicaof"] != "" {
 		return fmt.Errorf("--replicaof %s is not supported, because every start would replace all keys in the "+
 			"cluster; use `troupe import` to replicate from Redis, or --join to add this node to a cluster",
