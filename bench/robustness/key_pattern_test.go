@@ -21,7 +21,7 @@ func documentedPatternChange(t *testing.T) string {
 	if match == nil {
 		t.Fatal("the guide has no command that adds a pattern to existing keys")
 	}
-	return strings.ReplaceAll(match[1], "'", "")
+	return strings.ReplaceAll(match[1], "'", "") + " --yes"
 }
 
 // ageKeys makes the keys of databases 0 and 9 look unused for a minute, and returns their values and expiry times.
@@ -59,6 +59,7 @@ func TestKeyPatternForExistingKeys(t *testing.T) {
 		}
 	}
 	n.expectCLI("key-pattern add bull:*:", 1, "--rename-keys")
+	n.expectCLI(strings.TrimSuffix(add, " --yes"), 1, "Pass --yes")
 
 	n.mustRun("CONFIG SET maxmemory-policy allkeys-lru")
 	n.expectCLI(add, 1, "could evict keys")

@@ -52,6 +52,7 @@ func listKeyPatternsCommand(node *cli.NodeClient) *cobra.Command {
 // changeKeyPatternCommand returns the command for one verb of TROUPE KEY-PATTERN. done formats its result.
 func changeKeyPatternCommand(node *cli.NodeClient, verb, short, done string) *cobra.Command {
 	var renameKeys bool
+	var confirmer cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   verb + " PATTERN",
 		Short: short,
@@ -65,6 +66,10 @@ func changeKeyPatternCommand(node *cli.NodeClient, verb, short, done string) *co
 				return err
 			}
 			if renameKeys {
+				if err := confirmer.Confirm(c, "The keys that match "+suggest.Quote(args[0])+" will have other names "+
+					"during the change, so clients will find them missing. Stop those clients first."); err != nil {
+					return err
+				}
 				r := patternRename{node, pattern, verb, progressLine{w: out, isTerminal: terminal.IsTerminal(out)}}
 				err = r.progress.finish(r.run(c.Context()))
 			} else {
@@ -78,6 +83,7 @@ func changeKeyPatternCommand(node *cli.NodeClient, verb, short, done string) *co
 	}
 	cmd.Flags().BoolVar(&renameKeys, "rename-keys", false,
 		"give the matching keys temporary names during the change; stop the clients that use them first")
+	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 
