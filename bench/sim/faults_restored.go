@@ -71,7 +71,7 @@ func (c *cluster) stopCluster() []*machine {
 	for _, m := range nodes {
 		m.process.unsupervised.Store(true)
 	}
-	c.request(nodes[0], "TROUPE", "STOP", "YES")
+	c.request(nodes[0], "TROUPE", "STOP", "YES", "FORCE")
 	for _, m := range nodes {
 		m.awaitExit()
 	}

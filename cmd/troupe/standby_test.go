@@ -41,7 +41,7 @@ func TestStandbyCommands(t *testing.T) {
 	}
 	expect("already a standby(.|\n)*--yes", "standby", "start", dir)
 	expect("--yes", "standby", "reset")
-	expect("source may still be running(.|\n)*--yes", "standby", "promote")
+	expect("so it is running(.|\n)*--yes", "standby", "promote")
 	expect("^Promoted at restore point "+point+`\. Clients can write\.\n.*a drill`, "standby", "promote", "--drill")
 	servertest.Dial(t, node).Expect("APPEND k w", ":2")
 	expect("will be replaced(.|\n)*--yes", "standby", "start", dir)
@@ -49,12 +49,15 @@ func TestStandbyCommands(t *testing.T) {
 	expect("error: .*is a standby", "restore", dir, "--merge")
 	source.Expect("ACL SETUSER app on >secret +@all ~*", "+OK")
 	source.Expect("CONFIG SET maxmemory-policy allkeys-lru", "+OK")
+	promoted := servertest.Dial(t, node)
+	promoted.Expect("CONFIG SET timeout 500", "+OK")
+	promoted.Expect("ACL SETUSER revoked on", "+OK")
 	source.Expect("SET k w", "+OK")
 	awaitOutput(t, fmt.Sprint("troupe standby status --port ", node.Addr().Port), "allkeys-lru there, the default here")
 	expect(`app \(missing here\)`, "standby", "status")
-	expect("^Promoted(.|\n)*now owns the archive(.|\n)*no backups until", "standby", "promote", "--yes", "--users",
-		"--settings")
-	promoted := servertest.Dial(t, node)
+	expect("^WARNING.*: revoked .only here.*\nPromoted(.|\n)*now owns the archive(.|\n)*no backups until",
+		"standby", "promote", "--yes", "--users", "--settings")
+	promoted.Expect("CONFIG GET timeout", `["timeout" "0"]`)
 	promoted.Expect("AUTH app secret", "+OK")
 	promoted.Match("CONFIG GET maxmemory-policy", "allkeys-lru")
 

@@ -148,19 +148,20 @@ func TestPrune(t *testing.T) {
 		store.SetCapacity(20 * largeValueBytes)
 		f.writeLarge("last")
 		f.expectCondition(rounds.Failing)
+		f.Match("TROUPE STOP YES", "nothing was stopped.*no space left")
 		if u := f.node.Archiver.Status().Usage; u.Bytes < 20*largeValueBytes || u.Capacity != u.Bytes {
 			t.Errorf("the usage of a full store is %+v", u)
 		}
-		for i, values := range []int64{12, 2} {
+		for i, values := range [][2]int64{{11, 12}, {2, 2}} { // The last value may not have been uploaded at first.
 			command := []string{fmt.Sprint(time.Now().UnixMilli()), "ALL"}[i]
 			result := decode[archiver.Pruned](t, f.Do("TROUPE BACKUP PRUNE "+command))
-			if result.Bytes/largeValueBytes != values {
+			if n := result.Bytes / largeValueBytes; n < values[0] || n > values[1] {
 				t.Errorf("PRUNE %s returned %+v, want the size of %d values", command, result, values)
 			}
-			point, _ := f.awaitKey("last")
-			must(f.archive.Verify(t.Context(), point.Manifest, archive.VerifyOptions{
+			must(f.archive.Verify(t.Context(), must(f.archive.Latest(t.Context())), archive.VerifyOptions{
 				Damaged: func(d archive.Damage) { t.Error(d) }, Progress: func(int64, int64) {},
 			}))
+			f.awaitKey("last")
 		}
 
 		startSimulated(t, store).Match("TROUPE BACKUP PRUNE ALL", "deleting 0 objects.*does not belong")

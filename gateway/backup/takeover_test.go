@@ -59,6 +59,7 @@ func TestTakeover(t *testing.T) {
 		first.SendArgs("CONFIG", "SET", "backup-url", "")
 		first.Read()
 
+		must(0, store.Delete(t.Context(), "troupe-archive")) // The new owner must replace it.
 		readOnly := &faultyStore{Store: store}
 		readOnly.readOnly.Store(true)
 		second := startSimulated(t, readOnly)

@@ -60,7 +60,8 @@ func (c *Console) viewOfEvent(e *archive.Event) eventView {
 	v, url := eventView{Time: e.Time, Text: e.Text}, c.cfg.Settings.Value("backup-url")
 	switch target := c.cfg.Target(); {
 	case e.Undo != nil:
-		if e.Undo.Slots != "" { // With --cluster-enabled, only the flushed node accepts these keys.
+		// With --cluster-enabled, only the flushed node accepts these keys. A standby accepts none.
+		if e.Undo.Slots != "" || c.cfg.Admission.Limits().Upstream.IsStandby() {
 			target = target.At(e.Undo.Node)
 		}
 		v.Caption, v.Command = restore.UndoCaption(e.Undo), target.Undo("troupe", url, e)

@@ -36,6 +36,8 @@ type view struct {
 	Backup            *stats.Backup         `json:"backup"`       // nil if backups are off
 	// Quorum is false if the serving node has lost quorum, so that most of the view is incomplete or out of date.
 	Quorum bool `json:"quorum"`
+	// Standby is set if backups begin only when this standby is promoted.
+	Standby *stats.Standby `json:"standby,omitempty"`
 	// BackupUnknown is true if the state in Backup must not be shown, because the nodes cannot know it.
 	BackupUnknown bool `json:"backup_unknown"`
 	// Headroom says how much more data the cluster can hold. It is empty if that is unknown.
@@ -190,6 +192,9 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 		s.ShardReplicas = st.Shards[i].ShardReplicas
 	}
 	v.Baseline, v.Backup = clusterBaseline(c.Nodes), c.Backup()
+	if s := c.Standby(); v.Backup != nil && v.Backup.AwaitsPromotion(s) {
+		v.Standby = s
+	}
 	v.Quorum, v.BackupUnknown = st.Quorum, len(c.Nodes) == 0 || !st.Quorum
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
 	if st.Quorum { // No repair can finish without it.

@@ -54,7 +54,7 @@ func checkBackup(c *Cluster) *Finding {
 	if len(c.nodesReporting(func(v *stats.Vitals) bool { return v.Superseded })) > 0 {
 		return supersededFinding(b)
 	}
-	if b == nil || c.BackupUnknown(b) || b.AwaitsPromotion(c.standby()) {
+	if b == nil || c.BackupUnknown(b) || b.AwaitsPromotion(c.Standby()) {
 		return nil
 	}
 	age := FormatSeconds(b.AgeMillis / 1000)
@@ -110,8 +110,8 @@ func checkBackupSpace(c *Cluster) *Finding {
 		return nil
 	}
 	return warning("backup_space", "The backup archive is running out of space.", DescribeUsage(u)+
-		" Backups stop when its volume is full. Enlarge that, or lower backup-retention. To delete old points now, "+
-		"see `troupe backup prune --help`.")
+		" Backups stop when its volume is full. Enlarge that, or see `troupe backup prune --help` to delete old "+
+		"points now. A lower backup-retention then keeps the archive smaller.")
 }
 
 // DescribeUsage describes the space of an archive in one sentence.
@@ -145,7 +145,8 @@ func fencedFinding(b *stats.Backup) *Finding {
 			suggest.Quote(b.URL) + " --at " + o.Point.Format(time.RFC3339Nano) + " --merge`, and then resume " +
 			"backups with " + takeOver + "."
 	}
-	f.Detail += " Otherwise, as in a drill, clear this cluster's backup-url or give it a location of its own."
+	f.Detail += " Otherwise, as in a drill, clear this cluster's backup-url, give it a location of its own, or make " +
+		"the cluster a standby."
 	return f
 }
 

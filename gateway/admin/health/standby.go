@@ -6,9 +6,9 @@ import (
 	"github.com/troupedb/troupe/gateway/node/stats"
 )
 
-// standby returns the state of a cluster that follows an archive, or nil. It prefers the report of the catalog's
+// Standby returns the state of a cluster that follows an archive, or nil. It prefers the report of the catalog's
 // leader, which applies the restore points, and otherwise uses that of the node that knows the newest point.
-func (c *Cluster) standby() (best *stats.Standby) {
+func (c *Cluster) Standby() (best *stats.Standby) {
 	for i := range c.Nodes {
 		switch s := c.Nodes[i].Vitals.Standby; {
 		case s == nil:
@@ -23,7 +23,7 @@ func (c *Cluster) standby() (best *stats.Standby) {
 
 // checkStandby reports that clients cannot write because the cluster is a standby, and warns if it is not keeping up.
 func checkStandby(c *Cluster) *Finding {
-	s := c.standby()
+	s := c.Standby()
 	if s == nil {
 		return nil
 	}

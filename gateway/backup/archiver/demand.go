@@ -81,14 +81,9 @@ const hurryTimeout = 200 * time.Millisecond
 
 // hurryLeader asks the leader for a round; see rounds.Leader.Hurry.
 func (s *Service) hurryLeader(ctx context.Context, cluster Cluster, round uint64) {
-	s.tellLeader(ctx, cluster, rounds.Request{Step: rounds.Hurry, Round: round})
-}
-
-// tellLeader sends a request that has no response. It ignores errors, because its callers repeat their requests.
-func (s *Service) tellLeader(ctx context.Context, cluster Cluster, r rounds.Request) {
-	topo := cluster.Topology()
+	topo, r := cluster.Topology(), rounds.Request{Step: rounds.Hurry, Round: round}
 	if cluster.Leads() {
-		_, _ = s.handle(ctx, &r)
+		s.opts.System.Root.Send(s.started.Load().driver, hurry{round})
 	} else if leader := topo.Member(topo.Leader); leader != nil {
 		call := rounds.Call{To: leader, Request: r}
 		s.broadcast(ctx, cluster, rounds.Broadcast{Calls: []rounds.Call{call}, Timeout: hurryTimeout})

@@ -13,10 +13,6 @@ import (
 type (
 	tick  struct{}
 	hurry struct{ round uint64 } // see rounds.Leader.Hurry
-	prune struct {
-		url string
-		rounds.Pruning
-	}
 	// completion reports that an action has ended. deliver passes its result to the leader.
 	completion struct {
 		term    *term
@@ -56,11 +52,6 @@ func (d *driver) Receive(ctx actor.Context) {
 		if d.term != nil {
 			d.term.leader.Hurry(m.round)
 			d.tick()
-		}
-	case prune:
-		if d.term != nil && d.term.url == m.url {
-			d.term.leader.Prune(m.Pruning)
-			d.term.measuring.due = 0
 		}
 	case completion:
 		if m.term == d.term {
@@ -170,7 +161,7 @@ func (d *driver) openArchive(t *term) (id uint64, latest *archive.Manifest, err 
 	}
 	// An archive that has disappeared is not created again, because its file system may only be unmounted.
 	id, latest, err = d.inspect(t.ctx, t.archive, !t.initialized)
-	t.initialized = t.initialized || err == nil
+	t.initialized = t.initialized || id != 0
 	return id, latest, err
 }
 

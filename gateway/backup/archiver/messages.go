@@ -95,8 +95,6 @@ func encodeRequest(r *rounds.Request) []byte {
 	m := &troupev1.BackupRequest{
 		Step: uint32(r.Step), Round: r.Round, Url: []byte(r.URL), ArchiveId: r.ArchiveID,
 		HoldLimitNanos: int64(r.HoldLimit), InlineLimit: uint32(r.InlineLimit),
-		PruneOldestNumber: r.Pruning.Oldest.Number, PruneOldestTime: encodeTime(r.Pruning.Oldest.Time),
-		PruneRenewThrough: r.Pruning.RenewThrough,
 		Announcement: &troupev1.BackupAnnouncement{
 			Condition: uint32(a.Condition), Reason: encodeText(a.Reason), Manifest: a.Manifest, Round: a.Round,
 			Point: encodeTime(a.Point), PointAgeNanos: int64(a.PointAge), Owner: encodeOwnership(&a.Owner),
@@ -127,10 +125,6 @@ func decodeRequest(payload []byte) (r rounds.Request, _ error) {
 	r = rounds.Request{
 		Step: rounds.Step(m.Step), Round: m.Round, URL: string(m.Url), ArchiveID: m.ArchiveId,
 		HoldLimit: time.Duration(m.HoldLimitNanos), InlineLimit: int(m.InlineLimit),
-		Pruning: rounds.Pruning{
-			Oldest:       archive.Stamp{Number: m.PruneOldestNumber, Time: decodeTime(m.PruneOldestTime)},
-			RenewThrough: m.PruneRenewThrough,
-		},
 		Announcement: rounds.Announcement{
 			Condition: rounds.Condition(a.GetCondition()), Reason: string(a.GetReason()), Manifest: a.GetManifest(),
 			Round: a.GetRound(), Point: decodeTime(a.GetPoint()), PointAge: time.Duration(a.GetPointAgeNanos()),

@@ -42,12 +42,15 @@ func (s *Service) inspect(ctx context.Context, a *archive.Archive, initialize bo
 	if err != nil {
 		return 0, nil, err
 	}
-	if initialize && (latest == nil || s.Owns(latest)) {
+	foreign := latest != nil && !s.Owns(latest)
+	if initialize && !foreign {
 		id, err := a.Init(ctx)
 		return id, latest, err
 	}
 	id, err := a.ID(ctx)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) && foreign { // The archive gets a new ID after a takeover.
+		return 0, latest, nil
+	} else if errors.Is(err, fs.ErrNotExist) {
 		err = errDisappeared
 	}
 	return id, latest, err

@@ -5,16 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"math/rand/v2"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
 	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
 const (
 	pruneTimeout = time.Hour
-	// prunePollInterval is how often a pruner repeats its request and looks for the result in the archive.
+	// prunePollInterval is how often a pruner looks for new base backups, and how long it lets a standby catch up.
 	prunePollInterval = time.Second
 	// prunePatience is how long a pruner waits for backups that are failing. It exceeds the delay between their
 	// attempts.
@@ -75,7 +76,7 @@ func (p *pruner) run(ctx context.Context, before time.Time) (err error) {
 		return err
 	}
 	if before.IsZero() {
-		if err := p.await(ctx, rounds.Pruning{RenewThrough: p.latest.Number}); err != nil {
+		if err := p.renewBases(ctx); err != nil {
 			return err
 		}
 		if err := p.keepFrom(ctx, p.latest.Time); err != nil {
@@ -113,21 +114,48 @@ func (p *pruner) keepFrom(ctx context.Context, at time.Time) error {
 	case oldest.Repair.Pending():
 		return fmt.Errorf("the point to keep is damaged, because %s", oldest.Repair.Cause)
 	}
-	request := rounds.Pruning{Oldest: oldest.Stamp}
-	if err := p.send(ctx, request); err != nil { // The pause also lets a standby reach the point.
+	giveUpHistory := func(m *archive.Manifest) {
+		if oldest.Number > m.Retention.Oldest.Number {
+			m.Retention = archive.Retention{Oldest: oldest.Stamp, Horizon: oldest.Time, Advanced: m.Time}
+		}
+		if !m.Repair.Pending() && !m.Repair.Finished.After(oldest.Time) {
+			m.Repair = archive.Repair{}
+		}
+	}
+	publishErr := p.publish(ctx, giveUpHistory) // A full store has room for this only after the deletion.
+	if err := p.pause(ctx); err != nil {
 		return err
 	}
 	deleted, err := p.archive.Prune(ctx, oldest)
 	p.result.Objects += deleted
-	if err != nil {
-		return err
+	if publishErr != nil {
+		publishErr = p.publish(ctx, giveUpHistory)
 	}
-	return p.await(ctx, request)
+	return cmp.Or(err, publishErr)
 }
 
-// send passes a request to the leader, which may miss it, and reads the archive again after prunePollInterval.
-func (p *pruner) send(ctx context.Context, request rounds.Pruning) error {
-	p.tellLeader(ctx, p.cluster, rounds.Request{Step: rounds.Prune, URL: p.url, Pruning: request})
+// publish creates a manifest that differs from the newest one only by edit. It does not go through the leader, whose
+// rounds may need far more space.
+func (p *pruner) publish(ctx context.Context, edit func(*archive.Manifest)) error {
+	for {
+		if err := p.readLatest(ctx); err != nil {
+			return err
+		}
+		m := p.latest.Repeated()
+		edit(m)
+		err := p.archive.CreateManifest(ctx, m)
+		if err == nil {
+			p.latest = m
+			p.hurryLeader(ctx, p.cluster, rand.Uint64()|1)
+		}
+		if !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+}
+
+// pause reads the archive again after prunePollInterval.
+func (p *pruner) pause(ctx context.Context) error {
 	select {
 	case <-time.After(prunePollInterval):
 		return p.readLatest(ctx)
@@ -136,24 +164,31 @@ func (p *pruner) send(ctx context.Context, request rounds.Pruning) error {
 	}
 }
 
-// await repeats a request until the newest manifest fulfills it, or backups have failed for prunePatience.
-func (p *pruner) await(ctx context.Context, request rounds.Pruning) error {
-	healthyAt := p.opts.Clock.Elapsed()
-	for {
-		if err := p.send(ctx, request); err != nil {
-			return err
+// renewBases asks for new base backups of all ranges with changes, and waits for them until backups have failed for
+// prunePatience.
+func (p *pruner) renewBases(ctx context.Context) error {
+	if err := p.publish(ctx, func(m *archive.Manifest) {
+		for i := range m.Ranges {
+			if r := &m.Ranges[i]; r.FirstChanges.Number != 0 {
+				r.RenewFrom = m.Number
+			}
 		}
-		m, st, now := p.latest, p.Status(), p.opts.Clock.Elapsed()
-		switch {
-		case m.Retention.Oldest.Number >= request.Oldest.Number && m.FirstNeeded() > request.RenewThrough:
-			return nil
+	}); err != nil {
+		return err
+	}
+	for requested, healthyAt := p.latest.Number, p.opts.Clock.Elapsed(); p.latest.FirstNeeded() < requested; {
+		switch st, now := p.Status(), p.opts.Clock.Elapsed(); {
 		case st.URL != p.url:
 			return errors.New("backup-url has changed")
 		case st.Reason == "":
 			healthyAt = now
 		case now-healthyAt >= prunePatience:
-			return fmt.Errorf("backups cannot continue (%s); if the store is full, enlarge it, and then repeat the "+
-				"command", st.Reason)
+			return fmt.Errorf("new base backups cannot be written (%s); if the store is full, enlarge it, and then "+
+				"repeat the command", st.Reason)
+		}
+		if err := p.pause(ctx); err != nil {
+			return err
 		}
 	}
+	return nil
 }

@@ -209,3 +209,25 @@ func (s *recordingStore) Get(ctx context.Context, name string) ([]byte, error) {
 	s.names.Store(name, true)
 	return s.Memory.Get(ctx, name)
 }
+
+// TestRetentionAfterTakeover verifies that a new owner keeps the former owner's points for as long as that would have.
+func TestRetentionAfterTakeover(t *testing.T) {
+	w := newWeeks(t, 1)
+	run := func(d time.Duration) {
+		for range d / time.Hour {
+			w.round(time.Hour)
+		}
+	}
+	run(24 * time.Hour)
+	before := w.latest()
+	w.view.Owner, w.view.Retention = archive.Owner{Origin: "new", ID: "new"}, time.Hour
+	must(w.archive.TakeOver(t.Context(), archive.Claim{Owner: w.view.Owner, Replaces: before.OwnerID()}, w.view.Now))
+	run(36 * time.Hour)
+	if oldest := w.latest().Retention.Oldest; oldest.Number != before.Retention.Oldest.Number {
+		t.Errorf("the oldest point has become %v", oldest)
+	}
+	run(2 * retention)
+	if oldest := w.latest().Retention.Oldest; oldest.Number <= before.Number {
+		t.Errorf("the oldest point is still %v", oldest)
+	}
+}

@@ -175,9 +175,6 @@ func (s *Service) handle(ctx context.Context, r *rounds.Request) (rounds.Respons
 		return rounds.Response{}, errNotRunning
 	case r.Step == rounds.ReadClock:
 		return rounds.Response{Time: s.opts.Clock.Now()}, nil
-	case r.Step == rounds.Prune:
-		s.opts.System.Root.Send(st.driver, prune{r.URL, r.Pruning})
-		return rounds.Response{}, nil
 	case r.Step == rounds.Hurry:
 		s.opts.System.Root.Send(st.driver, hurry{r.Round})
 		return rounds.Response{}, nil
@@ -254,7 +251,7 @@ func (s *Service) CheckURL(url string) error {
 	ctx, cancel := context.WithTimeoutCause(s.ctx, checkTimeout, errStoreTimeout)
 	defer cancel()
 	id, _, err := s.inspect(ctx, a, true)
-	if err != nil {
+	if err != nil || id == 0 {
 		return err
 	}
 	check, topo := rounds.Broadcast{Timeout: checkTimeout}, st.cluster.Topology()

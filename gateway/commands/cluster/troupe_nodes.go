@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/gateway/node/control"
+	"github.com/troupedb/troupe/gateway/node/stats"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -158,11 +159,16 @@ func importIsLoading(srv *session.Server) bool {
 }
 
 // troupeStop implements TROUPE STOP. If the stop could lose keys, the client must confirm with YES. It takes a
-// last restore point, so that a standby gets all writes.
+// last restore point, so that a standby gets all writes, and stops without that point only with FORCE.
 func (h *handlers) troupeStop(s *session.Session, r *session.LocalCall) {
-	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
+	args := len(r.Args)
+	force := handler.ArgIs(r, args-1, "force")
+	if force {
+		args--
+	}
+	confirmed := args == 3 && handler.ArgIs(r, 2, "yes")
 	switch {
-	case len(r.Args) > 2 && !confirmed:
+	case args > 2 && !confirmed:
 		r.Out.Error(reply.ErrSyntax)
 	case importIsLoading(s.Server):
 		r.Out.Error(errStopDuringImport)
@@ -177,7 +183,13 @@ func (h *handlers) troupeStop(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
-			if err := h.backups.TakePoint(ctx); err != nil {
+			switch err := h.backups.TakePoint(ctx); {
+			case err == nil, h.standby.Stats() != nil: // A standby has no writes of its own.
+			case !force:
+				return fmt.Errorf("nothing was stopped, because the newest writes are in no restore point, so a "+
+					"standby or a restore would lack them: %s. Repair the backups, or stop anyway with --force (FORCE)",
+					stats.Printable(err.Error()))
+			default:
 				slog.Warn("stopping the cluster, although its newest writes are in no restore point", "error", err)
 			}
 			return c.StopCluster(ctx)

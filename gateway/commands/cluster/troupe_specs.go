@@ -200,5 +200,6 @@ var troupeStopSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "yes", Type: command.ArgPureToken, Token: "YES", Optional: true},
+		{Name: "force", Type: command.ArgPureToken, Token: "FORCE", Optional: true},
 	},
 }

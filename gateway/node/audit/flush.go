@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/node/suggest"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -162,7 +163,9 @@ func describeFlushes(entries []Entry) string {
 
 // eventText adds the user and the outcome of e to the description of a command.
 func eventText(text string, e *Entry) string {
-	if e.User != "" {
+	if e.User == acl.Node.Name {
+		text += " by a restore or an import"
+	} else if e.User != "" {
 		text += " by " + shorten(e.User)
 	}
 	if e.OutcomeUnknown {

@@ -50,6 +50,16 @@ func IsArchivable(name string) bool {
 	return slices.ContainsFunc(parameters, func(p parameter) bool { return p.name == name && p.archivable() })
 }
 
+// Unarchived returns the value that a setting has if Store.Archivable leaves it out. ok is false unless IsArchivable.
+func Unarchived(name string) (value string, ok bool) {
+	for i := range parameters {
+		if p := &parameters[i]; p.name == name && p.archivable() {
+			return p.standard().text, true
+		}
+	}
+	return "", false
+}
+
 // Archivable returns the settings that belong in a backup and differ from their defaults, by name.
 func (s *Store) Archivable() map[string][]byte {
 	s.mu.Lock()

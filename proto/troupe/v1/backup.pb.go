@@ -23,20 +23,17 @@ const (
 
 // BackupRequest is a rounds.Request.
 type BackupRequest struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Step              uint32                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
-	Round             uint64                 `protobuf:"varint,2,opt,name=round,proto3" json:"round,omitempty"`
-	Url               []byte                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
-	ArchiveId         uint64                 `protobuf:"varint,4,opt,name=archive_id,json=archiveId,proto3" json:"archive_id,omitempty"`
-	Announcement      *BackupAnnouncement    `protobuf:"bytes,5,opt,name=announcement,proto3" json:"announcement,omitempty"`
-	Shards            []*BackupPlan          `protobuf:"bytes,6,rep,name=shards,proto3" json:"shards,omitempty"`
-	HoldLimitNanos    int64                  `protobuf:"varint,7,opt,name=hold_limit_nanos,json=holdLimitNanos,proto3" json:"hold_limit_nanos,omitempty"`
-	InlineLimit       uint32                 `protobuf:"varint,8,opt,name=inline_limit,json=inlineLimit,proto3" json:"inline_limit,omitempty"`
-	PruneOldestNumber uint64                 `protobuf:"varint,9,opt,name=prune_oldest_number,json=pruneOldestNumber,proto3" json:"prune_oldest_number,omitempty"`
-	PruneOldestTime   int64                  `protobuf:"varint,10,opt,name=prune_oldest_time,json=pruneOldestTime,proto3" json:"prune_oldest_time,omitempty"`
-	PruneRenewThrough uint64                 `protobuf:"varint,11,opt,name=prune_renew_through,json=pruneRenewThrough,proto3" json:"prune_renew_through,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Step           uint32                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
+	Round          uint64                 `protobuf:"varint,2,opt,name=round,proto3" json:"round,omitempty"`
+	Url            []byte                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
+	ArchiveId      uint64                 `protobuf:"varint,4,opt,name=archive_id,json=archiveId,proto3" json:"archive_id,omitempty"`
+	Announcement   *BackupAnnouncement    `protobuf:"bytes,5,opt,name=announcement,proto3" json:"announcement,omitempty"`
+	Shards         []*BackupPlan          `protobuf:"bytes,6,rep,name=shards,proto3" json:"shards,omitempty"`
+	HoldLimitNanos int64                  `protobuf:"varint,7,opt,name=hold_limit_nanos,json=holdLimitNanos,proto3" json:"hold_limit_nanos,omitempty"`
+	InlineLimit    uint32                 `protobuf:"varint,8,opt,name=inline_limit,json=inlineLimit,proto3" json:"inline_limit,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BackupRequest) Reset() {
@@ -121,27 +118,6 @@ func (x *BackupRequest) GetHoldLimitNanos() int64 {
 func (x *BackupRequest) GetInlineLimit() uint32 {
 	if x != nil {
 		return x.InlineLimit
-	}
-	return 0
-}
-
-func (x *BackupRequest) GetPruneOldestNumber() uint64 {
-	if x != nil {
-		return x.PruneOldestNumber
-	}
-	return 0
-}
-
-func (x *BackupRequest) GetPruneOldestTime() int64 {
-	if x != nil {
-		return x.PruneOldestTime
-	}
-	return 0
-}
-
-func (x *BackupRequest) GetPruneRenewThrough() uint64 {
-	if x != nil {
-		return x.PruneRenewThrough
 	}
 	return 0
 }
@@ -947,7 +923,7 @@ var File_troupe_v1_backup_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x16troupe/v1/backup.proto\x12\ttroupe.v1\"\xb5\x03\n" +
+	"\x16troupe/v1/backup.proto\x12\ttroupe.v1\"\xa9\x02\n" +
 	"\rBackupRequest\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\rR\x04step\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x10\n" +
@@ -957,11 +933,7 @@ const file_troupe_v1_backup_proto_rawDesc = "" +
 	"\fannouncement\x18\x05 \x01(\v2\x1d.troupe.v1.BackupAnnouncementR\fannouncement\x12-\n" +
 	"\x06shards\x18\x06 \x03(\v2\x15.troupe.v1.BackupPlanR\x06shards\x12(\n" +
 	"\x10hold_limit_nanos\x18\a \x01(\x03R\x0eholdLimitNanos\x12!\n" +
-	"\finline_limit\x18\b \x01(\rR\vinlineLimit\x12.\n" +
-	"\x13prune_oldest_number\x18\t \x01(\x04R\x11pruneOldestNumber\x12*\n" +
-	"\x11prune_oldest_time\x18\n" +
-	" \x01(\x03R\x0fpruneOldestTime\x12.\n" +
-	"\x13prune_renew_through\x18\v \x01(\x04R\x11pruneRenewThrough\"\xc8\x03\n" +
+	"\finline_limit\x18\b \x01(\rR\vinlineLimit\"\xc8\x03\n" +
 	"\x12BackupAnnouncement\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\rR\tcondition\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\fR\x06reason\x12\x1a\n" +

@@ -23,6 +23,8 @@ type Manifest struct {
 	Round uint64 `json:"round"`
 	// Interval is the longest time that the owner means to let pass before the next manifest, in nanoseconds.
 	Interval time.Duration `json:"interval"`
+	// RetentionPeriod is the owner's backup-retention, in nanoseconds.
+	RetentionPeriod time.Duration `json:"retention_period,omitzero"`
 
 	Owner Owner `json:"owner"`
 	// OwnedSince is the number of the manifest with which the owner began the archive or took it over.
@@ -156,13 +158,26 @@ func (m *Manifest) Successor(now time.Time) *Manifest {
 	next := &Manifest{
 		Stamp: Stamp{m.Number + 1, now}, Interval: m.Interval, Owner: m.Owner, OwnedSince: m.OwnedSince,
 		Takeovers: m.Takeovers, LastPoint: m.LastPoint, Retention: m.Retention, State: m.State,
-		PreviousEvents: m.PreviousEvents, ReadBack: m.ReadBack, Repair: m.Repair,
+		PreviousEvents: m.PreviousEvents, ReadBack: m.ReadBack, Repair: m.Repair, RetentionPeriod: m.RetentionPeriod,
 	}
 	if !now.After(m.Time) {
 		next.Time = m.Time.Add(time.Millisecond)
 	}
 	if len(m.Events) > 0 {
 		next.PreviousEvents = m.Number
+	}
+	return next
+}
+
+// Repeated returns a manifest that follows m by a millisecond, and describes the same data.
+func (m *Manifest) Repeated() *Manifest {
+	next := m.Successor(m.Time)
+	next.Round, next.Loading, next.LastLoss, next.Ranges = m.Round, m.Loading, m.LastLoss, slices.Clone(m.Ranges)
+	for i := range next.Ranges {
+		next.Ranges[i].Section = Section{}
+	}
+	if next.IsPoint() {
+		next.LastPoint = next.Stamp
 	}
 	return next
 }

@@ -28,6 +28,8 @@ type Takeover struct {
 	From Owner     `json:"from"`
 	// LastPoint is the newest restore point before the takeover, or zero.
 	LastPoint Stamp `json:"last_point,omitzero"`
+	// RetentionPeriod is that of From. It still applies to the points before the takeover.
+	RetentionPeriod time.Duration `json:"retention_period,omitzero"`
 	// Promotion means that the new owner was a standby of From, which must therefore refuse writes.
 	Promotion bool `json:"promotion,omitzero"`
 }
@@ -115,8 +117,10 @@ func (m *Manifest) TakenOver(c Claim, now time.Time) *Manifest {
 	next := m.Successor(now)
 	next.Owner, next.OwnedSince = c.Owner, next.Number
 	next.Ranges = []Range{{Slots: slot.Count, Since: next.Number}}
-	next.Takeovers = append(slices.Clone(m.Takeovers[max(0, len(m.Takeovers)-maxTakeovers+1):]),
-		Takeover{Time: next.Time, From: m.Owner, LastPoint: m.LastPoint, Promotion: c.Promotion})
+	next.Takeovers = append(slices.Clone(m.Takeovers[max(0, len(m.Takeovers)-maxTakeovers+1):]), Takeover{
+		Time: next.Time, From: m.Owner, LastPoint: m.LastPoint, RetentionPeriod: m.RetentionPeriod,
+		Promotion: c.Promotion,
+	})
 	action := "took the archive over"
 	if c.Promotion {
 		action = "was promoted, and took the archive over"

@@ -10,6 +10,7 @@ import (
 
 func stopCommand(node *cli.NodeClient) *cobra.Command {
 	var confirmer cli.Confirmation
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "stop",
 		Short: "Stop all nodes, leaving their data on their disks",
@@ -20,14 +21,15 @@ func stopCommand(node *cli.NodeClient) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.Close()
-			return stopCluster(c, node, &confirmer)
+			return stopCluster(c, node, &confirmer, force)
 		},
 	}
+	cmd.Flags().BoolVar(&force, "force", false, "stop even if backups are on and a last restore point cannot be taken")
 	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 
-func stopCluster(c *cobra.Command, node *cli.NodeClient, confirmer *cli.Confirmation) error {
+func stopCluster(c *cobra.Command, node *cli.NodeClient, confirmer *cli.Confirmation, force bool) error {
 	st, err := node.Status()
 	if err != nil {
 		return err
@@ -36,6 +38,9 @@ func stopCluster(c *cobra.Command, node *cli.NodeClient, confirmer *cli.Confirma
 	warning := "This stops ALL nodes and disconnects all clients. To stop one node, send it SIGTERM instead."
 	if loss := st.StopWarning(); loss != "" {
 		warning, args = warning+"\n"+loss, append(args, "YES")
+	}
+	if force {
+		args = append(args, "FORCE")
 	}
 	if err := confirmer.Confirm(c, warning); err != nil {
 		return err

@@ -217,7 +217,8 @@ func (r *importRun) printEvents(h *restore.History, url string, since time.Time,
 // that has recorded the event.
 func (r *importRun) undoTarget(u *archive.Undo) suggest.Target {
 	target := cli.TargetOf(r.flags)
-	if r.node != nil || slices.ContainsFunc([]string{"host", "port", "socket"}, r.flags.Changed) {
+	connects := r.node != nil && !r.flags.Changed("to")
+	if connects || slices.ContainsFunc([]string{"host", "port", "socket"}, r.flags.Changed) {
 		return target
 	}
 	return target.At(u.Node)

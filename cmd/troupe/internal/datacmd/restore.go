@@ -78,8 +78,8 @@ func RestoreCommand() *cobra.Command {
 	})
 	f.StringVar(&r.to, "to", "", "write the point to this RDB `file` instead of a cluster")
 	f.BoolVar(&r.users, "users", false, "also restore the point's users and their passwords; other users are kept")
-	f.BoolVar(&r.settings, "settings", false, "also restore the point's settings, except backup-*, passwords, and "+
-		"those that depend on the cluster's size or network")
+	f.BoolVar(&r.settings, "settings", false, "also restore the point's settings, except most backup-*, "+
+		"passwords, and those that depend on the cluster's size or network")
 	r.addFlags(f)
 	r.memoryLimit.addFlag(cmd)
 	confirmer.AddFlag(cmd, node)

@@ -24,6 +24,11 @@ var deploymentSettings = []string{
 	"replication-factor",
 }
 
+// isArchiveSetting reports whether a setting says where or how a cluster backs up, so that a copy must not inherit it.
+func isArchiveSetting(name string) bool {
+	return strings.HasPrefix(name, "backup-") && name != "backup-retention"
+}
+
 // restoreSettings applies the settings of a point, either all or none. It must precede the keys, because some settings
 // limit the size of values or choose their encodings.
 func (r *restoreRun) restoreSettings(settings map[string][]byte) error {
@@ -31,7 +36,7 @@ func (r *restoreRun) restoreSettings(settings map[string][]byte) error {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := string(settings[name])
 		switch shown := suggest.Quote(name) + " " + suggest.Quote(value); {
-		case strings.HasPrefix(name, "backup-"):
+		case isArchiveSetting(name):
 		// The archive is not trusted to hold only what a node would have written, such as no requirepass.
 		case slices.Contains(deploymentSettings, name) || !config.IsArchivable(name):
 			skipped = append(skipped, shown)

@@ -8,11 +8,12 @@ import (
 
 	"github.com/troupedb/troupe/gateway/backup/restore"
 	"github.com/troupedb/troupe/gateway/backup/standby"
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/node/suggest"
 )
 
 // printDifferences lists the users and settings in which a cluster differs from its source, and reports whether there
-// are any. It leaves out the users that only this cluster has, and the settings that depend on the deployment.
+// are any. It leaves out the settings that depend on the deployment.
 func (r *importRun) printDifferences(s *standby.States) bool {
 	users, settings := differentUsers(s), differentSettings(s)
 	if len(users) > 0 {
@@ -31,11 +32,16 @@ func differentUsers(s *standby.States) (list []string) {
 		own[parseUser(line).name] = line
 	}
 	for _, line := range s.Source.Users {
-		if name := parseUser(line).name; own[name] == nil {
+		name := parseUser(line).name
+		if own[name] == nil {
 			list = append(list, suggest.Quote(name)+" (missing here)")
 		} else if !bytes.Equal(own[name], line) {
 			list = append(list, suggest.Quote(name)+" (other passwords or permissions)")
 		}
+		delete(own, name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		list = append(list, suggest.Quote(name)+" (only here, and kept even with --users)")
 	}
 	return list
 }
@@ -51,11 +57,27 @@ func differentSettings(s *standby.States) (list []string) {
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		there, here := describe(s.Source.Settings, name), describe(s.Own.Settings, name)
-		if there != here && !strings.HasPrefix(name, "backup-") && !slices.Contains(deploymentSettings, name) {
+		if there != here && isAdoptable(name) {
 			list = append(list, suggest.Quote(name)+" ("+there+" there, "+here+" here)")
 		}
 	}
 	return list
+}
+
+func isAdoptable(setting string) bool {
+	return !isArchiveSetting(setting) && !slices.Contains(deploymentSettings, setting)
+}
+
+// settingsToAdopt returns the source's settings, with the defaults of those that only this cluster has changed.
+func settingsToAdopt(s *standby.States) map[string][]byte {
+	settings := map[string][]byte{}
+	for name := range s.Own.Settings {
+		if value, ok := config.Unarchived(name); ok && isAdoptable(name) {
+			settings[name] = []byte(value)
+		}
+	}
+	maps.Copy(settings, s.Source.Settings)
+	return settings
 }
 
 // compareWithSource tells the operator of a standby what applications would miss after a promotion.

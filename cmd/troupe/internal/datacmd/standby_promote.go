@@ -28,7 +28,7 @@ func standbyPromoteCommand(node *cli.NodeClient) *cobra.Command {
 		Short: "Apply the remaining restore points and accept writes",
 		Long: "Applies the restore points that the cluster can still read, lets clients write, and takes the archive " +
 			"over. The source refuses writes once it finds that in the archive. The command asks for confirmation " +
-			"if the source may be running.\n\nIt also works if the store is unreachable, but the source is then not " +
+			"unless this is a drill.\n\nIt also works if the store is unreachable, but the source is then not " +
 			"fenced until the store returns. It does not work while the standby is loading.",
 		Example: "  troupe standby promote\n  troupe standby promote --drill",
 		Args:    cobra.NoArgs,
@@ -54,17 +54,18 @@ func standbyPromoteCommand(node *cli.NodeClient) *cobra.Command {
 	f.BoolVar(&r.Force, "force", false, "keep the current restore point, without applying later ones")
 	f.BoolVar(&r.Drill, "drill", false, "write nothing to the archive, so that the source is not affected")
 	f.BoolVar(&r.users, "users", false, "also adopt the source's users and their passwords; other users are kept")
-	f.BoolVar(&r.settings, "settings", false, "also adopt the settings that the source has changed, except backup-*, "+
-		"passwords, and those that depend on the cluster's size or network")
+	f.BoolVar(&r.settings, "settings", false, "also adopt the source's settings, with the same exceptions as in "+
+		"a restore")
 	confirmer.AddFlag(cmd, node)
 	return cmd
 }
 
-// promotionWarning says why the source may be running. It returns "" if the source has stopped taking points, or if the
+// promotionWarning says what is known about the source. It returns "" if the
 // promotion is going to be refused.
 func promotionWarning(st *stats.Standby) string {
-	const effect = " The source will refuse writes once it learns of the promotion, and its writes until then are " +
-		"lost. For a test that does not affect the source, pass --drill."
+	const effect = " The source will refuse writes once it learns of the promotion, and its writes after " +
+		"the last point are lost. For a test that does not affect the source, pass --drill."
+	age := cli.FormatDuration(time.Duration(st.LagSeconds * float64(time.Second)))
 	switch {
 	case st.Phase == stats.StandbyLoading:
 		return ""
@@ -72,10 +73,10 @@ func promotionWarning(st *stats.Standby) string {
 		return "It is unknown whether the source is running, because the standby is not up to date with its archive." +
 			effect
 	case st.Behind:
-		return ""
+		return "The newest restore point is " + age + " old, so the source has stopped or its backups are failing." +
+			effect
 	}
-	return fmt.Sprintf("The source may still be running, because it took a restore point %s ago.%s",
-		cli.FormatDuration(time.Duration(st.LagSeconds*float64(time.Second))), effect)
+	return "The source took a restore point " + age + " ago, so it is running unless it has just stopped." + effect
 }
 
 func (r *promoteRun) promote() error {
@@ -110,13 +111,10 @@ func (r *promoteRun) checkState() error {
 		return nil
 	}
 	if r.users {
-		states.Source.Users = nil
+		states.Own.Users = append(states.Own.Users, states.Source.Users...) // Later lines replace earlier ones.
 	}
 	if r.settings {
-		for name := range states.Source.Settings {
-			delete(states.Own.Settings, name)
-		}
-		states.Source.Settings = nil
+		states.Own.Settings = states.Source.Settings
 	}
 	r.printDifferences(states)
 	return nil
@@ -134,7 +132,7 @@ func (r *promoteRun) adoptState() error {
 	}
 	restorer := &restoreRun{importRun: r.importRun}
 	if r.settings {
-		err = restorer.restoreSettings(states.Source.Settings)
+		err = restorer.restoreSettings(settingsToAdopt(states))
 	}
 	if r.users {
 		err = errors.Join(err, restorer.restoreUsers(states.Source.Users))

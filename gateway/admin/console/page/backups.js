@@ -88,12 +88,19 @@ function summarize(backup) {
 }
 
 export function Backups() {
-  const { backup, backup_unknown: unknown } = view.value
+  const { backup, standby, backup_unknown: unknown } = view.value
   if (unknown) {
     return html`
       <${ScreenHeader} summary="The state of backups is unknown."
         hint="The command troupe backup list reads an archive without the cluster"/>
       ${backup && html`<${Archive} key=${backup.url} backup=${backup}/>`}
+      <${AuditLog}/>`
+  }
+  if (standby) {
+    const lag = standby.point ? `is ${formatSeconds(standby.lag_seconds)} behind its source` : 'is loading'
+    return html`
+      <${ScreenHeader} summary=${`This standby ${lag}.`} hint="Its own backups begin when it is promoted"/>
+      <${Archive} key=${backup.url} backup=${backup}/>
       <${AuditLog}/>`
   }
   const hint = backup ? `Backups are ${backup.state}${backup.reason ? ': ' + backup.reason : ''}` :

@@ -96,6 +96,7 @@ const TaskSummary = ({ task }) => html`
 function BackupSummary({ backup }) {
   if (view.value.backup_unknown) return html`<p class="muted">The state of backups is unknown.</p>`
   if (!backup) return html`<p class="muted">Backups are off. Set <code>backup-url</code> to turn them on.</p>`
+  if (view.value.standby) return html`<p class="muted">Backups begin when this standby is promoted.</p>`
   const { url, state, reason, point, age_ms, usage } = backup
   return html`
     <p class="backup-summary">

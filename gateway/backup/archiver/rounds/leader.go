@@ -279,7 +279,7 @@ func (l *Leader) firstError(results []Result) error {
 
 // probed continues a round, unless it would add nothing to the archive.
 func (l *Leader) probed(v View, results []Result) Action {
-	changed := len(l.events) > 0 || l.hasUpkeep() ||
+	changed := len(l.events) > 0 || len(l.upkeep.defects) > 0 ||
 		slices.ContainsFunc(results, func(r Result) bool { return r.Changed })
 	upToDate := l.last != nil && l.last.Owner == v.Owner && l.last.Loading == v.Loading &&
 		l.round.began-l.lastSeen < idleInterval
@@ -303,7 +303,7 @@ func (l *Leader) Committed(v View, m *archive.Manifest, err error) Action {
 		return l.fail(v, err)
 	}
 	l.last, l.lastSeen, l.checkedAt, l.failure, l.events = m, l.round.began, v.Elapsed, failure{}, nil
-	l.dropAppliedUpkeep(m)
+	l.dropRepairedDefects(m)
 	if m.IsPoint() {
 		l.pointAt, l.served = l.round.began, l.demands[:l.round.demands]
 	}

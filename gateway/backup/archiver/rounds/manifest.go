@@ -58,6 +58,7 @@ func baseFrom(r *archive.Range, now time.Time) uint64 {
 func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 	m := l.last.Successor(l.round.time)
 	m.Round, m.Interval, m.Loading = l.round.id, max(v.Interval, idleInterval), l.round.loading
+	m.RetentionPeriod = v.Retention
 	l.publishRetention(m)
 	l.recordOwner(v, m)
 	l.recordLosses(v, m)

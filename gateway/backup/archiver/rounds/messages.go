@@ -18,7 +18,6 @@ const (
 	Upload
 	Check     // verifies that the recipient can read the archive, before backup-url is set
 	Hurry     // asks the leader for a round, because the sender's backlogs are half full or it needs a point
-	Prune     // passes a Pruning to the leader
 	ReadClock // asks a voter for its time
 )
 
@@ -35,14 +34,6 @@ type Request struct {
 	Shards       []Plan
 	HoldLimit    time.Duration // in a hold, the time after which the recipient ends it by itself
 	InlineLimit  int           // in an upload, the size up to which the sections are returned instead of stored
-	Pruning      Pruning
-}
-
-// Pruning is an operator's request to give up history before it expires. Either field may be zero.
-type Pruning struct {
-	Oldest archive.Stamp // the point that becomes the oldest
-	// RenewThrough asks for new base backups of the ranges that need a manifest with this number or a lower one.
-	RenewThrough uint64
 }
 
 // Usage describes the space of an archive. It is zero until the archive has been measured.

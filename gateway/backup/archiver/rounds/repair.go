@@ -15,7 +15,6 @@ const baseInterval = 2 * time.Second
 type upkeep struct {
 	defects  []archive.Defect // only those that affect the newest manifest
 	readBack time.Time
-	pruning  Pruning
 	usage    Usage
 }
 
@@ -41,23 +40,14 @@ func (l *Leader) ReadBack(at time.Time) { l.upkeep.readBack = at }
 // Measured delivers the archive's usage, which the next announcement includes.
 func (l *Leader) Measured(u Usage) { l.upkeep.usage = u }
 
-// Prune delivers an operator's request to give up history.
-func (l *Leader) Prune(p Pruning) { l.upkeep.pruning, l.hurried = p, true }
-
-// hasUpkeep reports whether a manifest is needed even if no key has changed.
-func (l *Leader) hasUpkeep() bool {
-	return len(l.upkeep.defects) > 0 || l.upkeep.pruning != Pruning{}
-}
-
-// dropAppliedUpkeep is called with a manifest that this Leader has created.
-func (l *Leader) dropAppliedUpkeep(m *archive.Manifest) {
+// dropRepairedDefects forgets the defects that do not affect a manifest which this Leader has created.
+func (l *Leader) dropRepairedDefects(m *archive.Manifest) {
 	u := &l.upkeep
 	u.defects = slices.DeleteFunc(u.defects, func(d archive.Defect) bool {
 		return d.Blob != m.State.Blob && !slices.ContainsFunc(m.Ranges, func(r archive.Range) bool {
 			return d.Affects(&r)
 		})
 	})
-	u.pruning = Pruning{} // Its sender repeats it until a manifest shows it.
 }
 
 // applyUpkeep completes a new manifest that has its ranges.
@@ -65,15 +55,6 @@ func (l *Leader) applyUpkeep(m *archive.Manifest) {
 	u := &l.upkeep
 	if u.readBack.After(m.ReadBack) {
 		m.ReadBack = u.readBack
-	}
-	if oldest := u.pruning.Oldest; oldest.Number > m.Retention.Oldest.Number && oldest.Number <= m.LastPoint.Number {
-		m.Retention = archive.Retention{Oldest: oldest, Horizon: oldest.Time, Advanced: m.Time}
-	}
-	for i := range m.Ranges {
-		r := &m.Ranges[i]
-		if r.RenewFrom == 0 && r.FirstChanges.Number != 0 && r.FirstChanges.Number <= u.pruning.RenewThrough {
-			r.RenewFrom = m.Number
-		}
 	}
 	for i := range u.defects {
 		recordDefect(m, &u.defects[i])

@@ -44,14 +44,26 @@ func (l *Leader) DueExpiry(v View) *Expire {
 	if !m.Retention.Advanced.Equal(e.published) {
 		e.published, e.notBefore = m.Retention.Advanced, v.Elapsed+expiryInterval
 	}
+	period := retentionPeriod(m, v.Retention)
 	if !m.IsPoint() || m.Round != l.round.id || len(v.Topology.Losses) > 0 || m.Repair.Pending() ||
 		e.running != nil || e.next != (archive.Retention{}) || v.Elapsed < e.notBefore ||
-		m.Time.Sub(m.Retention.Oldest.Time) < v.Retention {
+		m.Time.Sub(m.Retention.Oldest.Time) < period {
 		return nil
 	}
-	advance := min(max(m.Time.Add(-v.Retention).Sub(m.Retention.Horizon), 0), maxHorizonAdvance)
+	advance := min(max(m.Time.Add(-period).Sub(m.Retention.Horizon), 0), maxHorizonAdvance)
 	e.running = &Expire{Latest: m, Horizon: m.Retention.Horizon.Add(advance)}
 	return e.running
+}
+
+// retentionPeriod returns how long the oldest points are kept. A new owner with a lower backup-retention does not
+// shorten that for the points of a former owner.
+func retentionPeriod(m *archive.Manifest, setting time.Duration) time.Duration {
+	for _, t := range m.Takeovers {
+		if t.LastPoint.Number >= m.Retention.Oldest.Number {
+			setting = max(setting, t.RetentionPeriod)
+		}
+	}
+	return setting
 }
 
 // Expired delivers the result of an Expire.
