@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
 	"github.com/troupedb/troupe/shard"
@@ -37,16 +38,16 @@ type baseJob struct {
 	result   archive.Base
 }
 
-// baseRetry delays the next attempt for a shard, by a number of manifests that doubles with each failure. An attempt
+// baseRetry delays the next attempt for a shard, by a time that doubles with each failure. An attempt
 // can cost a whole scan and upload, so it must not be repeated in every round.
 type baseRetry struct {
-	delay, after uint64
+	delay, after time.Duration // after is by Clock.Elapsed
 	err          error
 }
 
 const (
-	// maxRetryManifests limits baseRetry.delay.
-	maxRetryManifests = 32
+	// minBaseRetryDelay and maxBaseRetryDelay limit baseRetry.delay.
+	minBaseRetryDelay, maxBaseRetryDelay = 500 * time.Millisecond, time.Minute
 	// maxPendingBytes limits the changes that accumulate for a base backup while the store is slow.
 	maxPendingBytes = 64 << 20
 )
@@ -89,7 +90,8 @@ func (w *baseWriter) update(t *target, manifest uint64, plans []rounds.Plan) {
 
 // startNext starts a job unless one is running. The caller must hold w.mu.
 func (w *baseWriter) startNext() {
-	i := slices.IndexFunc(w.wanted, func(p rounds.Plan) bool { return w.manifest >= w.failures[p.Shard].after })
+	now := w.svc.opts.Clock.Elapsed()
+	i := slices.IndexFunc(w.wanted, func(p rounds.Plan) bool { return now >= w.failures[p.Shard].after })
 	if w.running != nil || i < 0 {
 		return
 	}
@@ -109,8 +111,8 @@ func (w *baseWriter) finish(job *baseJob, err error, cancelled bool) {
 	switch n := job.plan.Shard; {
 	case cancelled || job.target != w.target || errors.Is(err, shard.ErrShardMoved):
 	case err != nil:
-		delay := min(max(2*w.failures[n].delay, 1), maxRetryManifests)
-		w.failures[n] = baseRetry{delay, w.manifest + delay, err}
+		delay := min(max(2*w.failures[n].delay, minBaseRetryDelay), maxBaseRetryDelay)
+		w.failures[n] = baseRetry{delay, w.svc.opts.Clock.Elapsed() + delay, err}
 		w.svc.opts.Logger.Warn("cannot write a base backup; retrying", "shard", n, "error", err)
 	default:
 		delete(w.failures, n)
