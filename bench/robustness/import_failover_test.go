@@ -65,8 +65,12 @@ func TestSwitchRefusesSupersededMaster(t *testing.T) {
 	troupeImport(t, node, 1, "its replica "+replica+" has been promoted", "switch")
 	mustDoAt(t, replica, "SET", "new", "2")
 
-	// A new import has never seen the replica, so only a Sentinel can reveal the failover. The Sentinel started below
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
+	troupeImport(t, node, 1, "its replica "+replica+" has been promoted", "switch")
+
+	// Another node has never seen the replica, so only a Sentinel can reveal the failover. The Sentinel started below
 	// behaves as if it had completed the failover, but an ACL rule stops it from demoting the old master.
+	node = startNode(t).Addr
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 	runLines(t, source, "ACL SETUSER default -slaveof -replicaof")
 	host, port, _ := net.SplitHostPort(source)
@@ -237,4 +241,22 @@ func TestImportWarnsOfUninspectedReplica(t *testing.T) {
 	}
 	runLines(t, replica, "ACL SETUSER importer -info|REPLICAOF NO ONE|SET new 1")
 	troupeImport(t, node, 0, want, "switch")
+}
+
+func TestNodeRemembersPromotedReplica(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	node, source := startNode(t).Addr, startRedis(t, immediateSync...).Addr
+	replica := startRedisReplica(t, source)
+	url, want := restrictSource(t, "EA", source, replica), "its replica "+replica+" has been promoted"
+	troupeImport(t, node, 0, "are equal", url)
+	runLines(t, replica, "REPLICAOF NO ONE|SET new 1")
+	for range 2 {
+		troupeImport(t, node, 1, want, url, "--yes")
+		troupeImport(t, node, 1, want, "switch")
+		troupeImport(t, node, 0, "accepts writes", "stop", "--yes")
+	}
+	troupeImport(t, node, 0, "are equal", restrictSource(t, "EA", replica), "--yes")
+	troupeImport(t, node, 0, "Switched", "switch")
+	expectReply(t, node, "1", "EXISTS", "new")
 }

@@ -59,7 +59,7 @@ func (a *attempt) connect() error {
 			"have one, or until you import again", source.UnownedSlots)
 	}
 	j.updateStatus(func(s *Status) { s.Source = source.Source })
-	j.failover.addReplicas(source.replicas)
+	j.addReplicas(source.replicas)
 	a.dialer, a.sourceInfo, a.lossMarker = j.dialer, source, lossMarker(j.Server)
 	for i, addr := range source.Masters {
 		l := &masterLink{attempt: a, index: i, addr: addr}
@@ -170,7 +170,7 @@ func (a *attempt) monitorLag(l *masterLink) error {
 			pos, _, err = parsePosition(info)
 		}
 		if a.layout == nil {
-			a.job.failover.addReplicas(listedReplicas(info))
+			a.job.addReplicas(listedReplicas(info))
 		}
 		if err == nil && !a.isTroupe {
 			l.lag.Store(max(pos.offset-l.offset.Load(), 0))

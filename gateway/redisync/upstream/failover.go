@@ -21,7 +21,7 @@ import (
 // the cluster would never receive.
 
 const (
-	// maxKnownServers limits how many replicas an import remembers, and separately how many Sentinels.
+	// maxKnownServers limits how many replicas a node remembers, and how many Sentinels an import does.
 	maxKnownServers = 1024
 	// maxHelloBytes is the length of the longest Sentinel announcement that is parsed.
 	maxHelloBytes = 1024
@@ -34,12 +34,10 @@ const (
 	replicaTimeout = 3 * time.Second
 )
 
-// failoverInfo tracks the replicas and Sentinels of a source that is not a Redis Cluster. A replica is never forgotten:
-// the master stops listing a replica that has been promoted, and that is exactly the replica that a switch must find.
+// failoverInfo tracks the Sentinels of a source that is not a Redis Cluster.
 type failoverInfo struct {
-	mu       sync.Mutex
-	replicas []string
-	hellos   map[string]hello // the latest announcement of each Sentinel, by address
+	mu     sync.Mutex
+	hellos map[string]hello // the latest announcement of each Sentinel, by address
 }
 
 // hello is an announcement from a Sentinel.
@@ -48,16 +46,31 @@ type hello struct {
 	received time.Time
 }
 
-// addReplicas records the given replica addresses and returns all addresses recorded so far.
-func (fi *failoverInfo) addReplicas(addrs []string) []string {
-	fi.mu.Lock()
-	defer fi.mu.Unlock()
+// knownReplicas holds the replicas that a node has seen at sources other than a Redis Cluster. It outlives imports,
+// because a master stops listing a replica that has been promoted, which is exactly the one that a switch must find.
+type knownReplicas struct {
+	mu   sync.Mutex
+	list []knownReplica // oldest first
+}
+
+type knownReplica struct{ source, addr string }
+
+// addReplicas records the given replica addresses, and returns all that the node has recorded for the job's source.
+func (j *job) addReplicas(addrs []string) (all []string) {
+	known, source := &j.knownReplicas, j.record.Address()
+	known.mu.Lock()
+	defer known.mu.Unlock()
 	for _, addr := range addrs {
-		if len(fi.replicas) < maxKnownServers && !slices.Contains(fi.replicas, addr) {
-			fi.replicas = append(fi.replicas, addr)
+		if r := (knownReplica{source, addr}); !slices.Contains(known.list, r) {
+			known.list = append(known.list[max(0, len(known.list)+1-maxKnownServers):], r)
 		}
 	}
-	return slices.Clone(fi.replicas)
+	for _, r := range known.list {
+		if r.source == source {
+			all = append(all, r.addr)
+		}
+	}
+	return all
 }
 
 // observe records a command from the replication stream if it is a Sentinel's announcement.
@@ -186,7 +199,7 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 		return fmt.Errorf("no Sentinel has confirmed that %s is still the master; try again, or stop the Sentinels",
 			m.addr)
 	}
-	replicas := failover.addReplicas(nil) // adds nothing, and returns all known replicas
+	replicas := m.link.job.addReplicas(nil) // adds nothing, and returns all known replicas
 	for sentinel, h := range failover.announcements(time.Time{}) {
 		m.monitored = true
 		// Trust an old announcement only if it names a known replica. A Sentinel that has since disconnected may have
@@ -237,7 +250,7 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	attached := listedReplicas(info)
 	var addrs []string
 	if m.link.layout == nil {
-		addrs = m.link.job.failover.addReplicas(attached)
+		addrs = m.link.job.addReplicas(attached)
 	} else if addrs, err = m.clusterReplicas(); err != nil {
 		return err
 	}
@@ -293,7 +306,8 @@ func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bo
 		return !isMaster, nil
 	case isMaster && (info["master_replid2"] == id || !r.attached):
 		return false, fmt.Errorf("%s may no longer be the master, because its replica %s has been promoted; import "+
-			"again from the current master", m.addr, r.addr)
+			"again from the current master. If the writes to %[2]s are not needed, shut it down or make it a "+
+			"replica again", m.addr, r.addr)
 	case info["master_replid2"] == id:
 		other := net.JoinHostPort(info["master_host"], info["master_port"])
 		return false, fmt.Errorf("%s may no longer be the master, because its replica %s now follows %s; import "+

@@ -72,6 +72,8 @@ type Importer struct {
 	job         atomic.Pointer[job]      // the most recent job
 	uploader    atomic.Pointer[uploader] // the client that is about to send files
 	announcer   announcer
+
+	knownReplicas knownReplicas
 }
 
 // New returns a node's Importer. It must be called before the node opens its peer connections. The caller must call
