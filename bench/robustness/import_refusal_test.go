@@ -88,3 +88,15 @@ func TestImportIsExemptFromClientLimits(t *testing.T) {
 		runLines(t, node, "CONFIG SET proto-max-bulk-len 1mb") // Only an import with PSYNC is exempt from this one.
 	}
 }
+
+func TestImportRefusesUserWithoutAllDatabases(t *testing.T) {
+	t.Parallel()
+	source := migrationSources["Valkey9.1"](t).Addr
+	node, unchanged := startNodeWithData(t)
+	url := restrictSource(t, "EA", source)
+	runLines(t, source, "SET a 1|ACL SETUSER importer db=0")
+	troupeImport(t, node, 1, "alldbs", url, "--yes")
+	unchanged()
+	runLines(t, source, "ACL SETUSER importer alldbs")
+	troupeImport(t, node, 0, "are equal", url, "--yes")
+}

@@ -40,8 +40,8 @@ const (
 
 // permissionAdvice is added to an error about a command that the source has refused.
 const permissionAdvice = "without PSYNC, the source's user needs the ACL rules `~* &* +@read +@connection " +
-	"+@transaction +info +select +psubscribe +subscribe +function|list`, and for vector sets `+vcard +vrange " +
-	"+vemb +vgetattr`; otherwise import an RDB file"
+	"+@transaction +info +select +psubscribe +subscribe +function|list`, from Valkey 9.1 on `alldbs`, and for " +
+	"vector sets `+vcard +vrange +vemb +vgetattr`; otherwise import an RDB file"
 
 // scanner copies the keys of one master with ordinary commands.
 type scanner struct {
@@ -115,7 +115,10 @@ func (s *scanner) checkPermissions(conn *checkConn) error {
 	if _, err := conn.doGroups([][]request{{{"PING"}, {"MULTI"}, {"EXEC"}}}); err != nil {
 		return err
 	}
-	requests := []request{{"PEXPIRETIME", ""}, {"HPEXPIRETIME", "", "FIELDS", "1", ""}, {"DUMP", ""}, {"SELECT", "0"}}
+	requests := []request{{"PEXPIRETIME", ""}, {"HPEXPIRETIME", "", "FIELDS", "1", ""}, {"DUMP", ""}}
+	for db := keyspace.Databases - 1; db >= 0; db-- { // This order leaves database 0 selected.
+		requests = append(requests, request{"SELECT", strconv.Itoa(db)})
+	}
 	for kind := probeKey; kind <= probePending; kind++ {
 		requests = append(requests, probe{kind: kind}.sourceRequests(true)...)
 	}
@@ -126,7 +129,7 @@ func (s *scanner) checkPermissions(conn *checkConn) error {
 	s.relativeTTL, s.fieldExpiry = isUnknownCommand(replies[0]), !isUnknownCommand(replies[1])
 	for i, v := range replies {
 		// Other errors are expected, because the key and the arguments are arbitrary.
-		if hasErrorPrefix(v, "NOPERM") && strings.Contains(string(v.Text), "to run") {
+		if hasErrorPrefix(v, "NOPERM") && (requests[i][0] == "SELECT" || strings.Contains(string(v.Text), "to run")) {
 			return conn.failure(requests[i], v)
 		}
 	}
