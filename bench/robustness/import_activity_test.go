@@ -103,7 +103,7 @@ func TestSwitchIgnoresHeartbeatsWithExpiry(t *testing.T) {
 	node, source, args := startNode(t).Addr, target.StartRedis8(t).Addr, []string{"switch", "--ignore", "hb*"}
 	runLines(t, source, "SET other 1")
 	troupeImport(t, node, 0, "are equal", restrictSource(t, "E$h", source))
-	repeatLines(t, source, interval, "HSETEX hb1 EX 900 FIELDS 2 a b c d|MSETEX 2 hb2 1 hb3 1 EX 900|"+
+	repeatLines(t, source, interval, "HSETEX hb1 EX 900 FIELDS 2 a b c d|MSET hb2 1 hb3 1|"+
 		"INCREX hb4 EX 900|INCREX hb5 BYFLOAT 0.5|HGETEX hb1 EX 900 FIELDS 1 a|HPEXPIRE hb1 900000 FIELDS 1 c")
 	for line, want := range map[string]string{
 		"MSETEX 2 hb2 1 other 1 EX 900": "set other", "GETEX other EX 900": "(GETEX)",
@@ -115,6 +115,31 @@ func TestSwitchIgnoresHeartbeatsWithExpiry(t *testing.T) {
 	}
 	runLines(t, source, "CONFIG SET notify-keyspace-events EA")
 	repeatLines(t, source, interval, "SET hb7 1|GETEX hb7 EX 900|GETEX hb7 PERSIST|DELEX hb7|ZADD hb8 INCR 1 a|"+
-		"BITFIELD hb9 INCRBY u32 0 1")
+		"BITFIELD hb9 INCRBY u32 0 1|MSETEX 2 hb2 1 hb3 1 EX 900")
 	troupeImport(t, node, 0, "Switched", args...)
+}
+
+func TestSwitchExplainsUncertainCalls(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	const heartbeat, setEvents = "MSET hb1 1 hb2 1|", "CONFIG SET notify-keyspace-events "
+	for want, c := range map[string]struct{ events, lines string }{
+		"ran CONFIG":            {"EA", heartbeat + "MULTI|" + setEvents + "E|SET a 2|" + setEvents + "EA|EXEC"},
+		"MSET and its variants": {"E$", heartbeat + "SET a 2 PXAT 1"},
+		"PFCOUNT":               {"EA", "PFCOUNT h|GETEX a"},
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			node, source := startNode(t).Addr, target.StartRedis8(t).Addr
+			runLines(t, source, "SET a 1|PFADD h x")
+			troupeImport(t, node, 0, "are equal", restrictSource(t, c.events, source))
+			mustDoAt(t, node, "TROUPE", "IMPORT", "COMPARE", "hb*")
+			eventuallySlow(t, "the comparison", func() bool { return importStatus(t, node).Check.Done })
+			if _, err := pipeline(dial(t, source), splitCommands(c.lines)...); err != nil {
+				t.Fatal(err)
+			}
+			awaitReply(t, node, want, "TROUPE", "IMPORT", "SWITCH")
+			expectReply(t, node, "READONLY", "SET", "a", "3")
+		})
+	}
 }

@@ -76,15 +76,34 @@ var (
 
 func eventGroup(name string) string { return cmp.Or(eventGroups[name], name) }
 
+// doubtSince returns the reason why a call of the named command since an earlier record may have changed a key without
+// a notification, even if ignored keys have enough events for all calls. It returns "" if there is none.
+func (now activity) doubtSince(before activity, name string) string {
+	ran := func(names ...string) bool {
+		return slices.ContainsFunc(names, func(n string) bool { return now.calls[n] > before.calls[n] })
+	}
+	// With an expiry in the past, SET and MSETEX may send only del, which is in another class than their usual event.
+	mayBeSilent := (name == "set" || name == "msetex") && now.ignoredEvents["del"]+now.ignoredEvents["expire"] == 0
+	switch {
+	case before.problem != nil || now.interruptions != before.interruptions:
+		return "the keyspace notifications were interrupted"
+	case ran("config|set", "config"): // Before Redis 7.0, INFO does not count subcommands separately.
+		return "a client ran CONFIG, which may have turned keyspace notifications off"
+	case mayBeSilent && ran("mset", "msetnx", "msetex"):
+		return "MSET and its variants send a notification for each key, which could hide a call that sent none"
+	}
+	return ""
+}
+
 // writesSince returns the write commands that clients have run since an earlier record, and separately the
 // optionalWrites that may have written.
 //
 // The counters do not name keys. Calls are attributed to ignored keys only if each has a notification for such a key
-// and the subscription has not been interrupted, because a call for another key would then have been notified too.
+// and doubtSince has no objection, because a call for another key would then have been notified too.
 func (now activity) writesSince(before activity, table *command.Table) (writes, undecided []string) {
 	events, ignoredCalls := maps.Clone(now.ignoredEvents), int64(0)
 	attribute := func(name string, calls int64) bool {
-		if calls > events[eventGroup(name)] || before.problem != nil || now.interruptions != before.interruptions {
+		if calls > events[eventGroup(name)] || now.doubtSince(before, name) != "" {
 			return false
 		}
 		events[eventGroup(name)] -= calls
@@ -125,7 +144,11 @@ func (now activity) checkQuietSince(before activity, table *command.Table, addr 
 	}
 	writes, undecided := now.writesSince(before, table)
 	evidence := displayNames(writes)
-	advice := "--ignore cannot excuse these calls, because no keyspace notification could be matched to some of them"
+	reason := "no keyspace notification could be matched to some of them"
+	for _, name := range writes {
+		reason = cmp.Or(now.doubtSince(before, name), reason)
+	}
+	advice := "--ignore cannot excuse these calls, because " + reason
 	if now.writes != before.writes {
 		evidence = append(evidence, fmt.Sprintf("last notification: %q", now.lastWrite))
 		advice = "If the writes to that key may be lost, pass --ignore with it"
@@ -136,8 +159,9 @@ func (now activity) checkQuietSince(before activity, table *command.Table, addr 
 			"that wait for jobs, and switch again. %s", addr, strings.Join(evidence, ", "), advice)
 	case len(undecided) > 0:
 		return fmt.Errorf("clients of %s ran commands that can either read or write (%s), and its count of changes "+
-			"does not rule out a write. A snapshot or the writes to ignored keys can cause that. Stop those clients, "+
-			"or make them use read-only commands such as SORT_RO and BITFIELD_RO, and switch again",
+			"does not rule out a write. Either they wrote, or something else changed that count, such as a snapshot, "+
+			"a write to an ignored key, or PFCOUNT, which caches its result. Switch again. If this recurs, stop those "+
+			"clients, or make them use read-only commands such as GET, SORT_RO and BITFIELD_RO",
 			addr, strings.Join(displayNames(undecided), ", "))
 	}
 	return nil
