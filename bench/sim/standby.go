@@ -160,6 +160,9 @@ func (s *standbyCluster) checkPromotion(a *archive.Archive, last *archive.Manife
 	if s.reads.Load() == 0 {
 		return errors.New("the standby has served no reads")
 	}
+	if _, err := s.command(s.running()[0], "TROUPE", "STANDBY", "COMPARE"); err != nil {
+		return fmt.Errorf("the source's users have not survived the faults: %w", err)
+	}
 	if last.OwnedSince != 1 {
 		return errors.New("the standby has taken the archive over before its promotion")
 	}

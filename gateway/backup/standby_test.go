@@ -169,7 +169,6 @@ func TestPromoteWithoutStore(t *testing.T) {
 	slowtest.BeforeMerge(t)
 	f := newStandbyFixture(t)
 	f.start()
-	f.standby.Match("TROUPE STANDBY COMPARE", "users")
 	f.store.down.Store(true)
 	f.awaitProblem(stats.StandbyFollowing, errUnreachable.Error())
 	served := f.status().Point

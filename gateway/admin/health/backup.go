@@ -54,6 +54,12 @@ func checkBackup(c *Cluster) *Finding {
 	if len(c.nodesReporting(func(v *stats.Vitals) bool { return v.Superseded })) > 0 {
 		return supersededFinding(b)
 	}
+	if len(c.nodesReporting(func(v *stats.Vitals) bool { return v.PromotionPending })) > 0 {
+		return &Finding{Name: "promotion_pending", Level: Critical,
+			Summary: "The former source is not fenced, because this cluster's promotion is not in the archive yet.",
+			Detail: "Make sure that no client writes to the source. This cluster records the promotion as soon as it " +
+				"can write to the store, and cannot back up to that archive until then."}
+	}
 	if b == nil || c.BackupUnknown(b) || b.AwaitsPromotion(c.Standby()) {
 		return nil
 	}
@@ -152,7 +158,7 @@ func fencedFinding(b *stats.Backup) *Finding {
 
 // DescribeOwner describes the owner of a fenced cluster's archive in one sentence.
 func DescribeOwner(b *stats.Backup) string {
-	activity := "has stopped writing to it"
+	activity := "is not known to have written to it recently"
 	if b.Owner.Active {
 		activity = "may still be running, because it has just written to it"
 	}

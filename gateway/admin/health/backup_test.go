@@ -50,3 +50,14 @@ func TestBackupAlerts(t *testing.T) {
 		}
 	}
 }
+
+// TestPendingPromotion verifies that a promoted cluster is not advised to become a standby, which would lose its
+// writes.
+func TestPendingPromotion(t *testing.T) {
+	cluster := reporting(threeNodeStatus(2))
+	vitals := &cluster.Nodes[0].Vitals
+	vitals.PromotionPending, vitals.Backup = true, &stats.Backup{State: stats.BackupFenced}
+	if found := Evaluate(cluster); len(found) != 1 || found[0].Name != "promotion_pending" {
+		t.Errorf("%+v", found)
+	}
+}

@@ -33,7 +33,8 @@ type baseWriter struct {
 type baseJob struct {
 	target   *target
 	plan     rounds.Plan
-	manifest uint64 // the newest that had been announced when the job began
+	manifest uint64        // the newest that had been announced when the job began
+	began    time.Duration // by Clock.Elapsed
 	cancel   context.CancelFunc
 	result   archive.Base
 }
@@ -48,6 +49,8 @@ type baseRetry struct {
 const (
 	// minBaseRetryDelay and maxBaseRetryDelay limit baseRetry.delay.
 	minBaseRetryDelay, maxBaseRetryDelay = 500 * time.Millisecond, time.Minute
+	// The delay also exceeds cheapRetryDelay by at most retryCostFactor times the duration of the failed attempt.
+	cheapRetryDelay, retryCostFactor = 5 * time.Second, 10
 	// maxPendingBytes limits the changes that accumulate for a base backup while the store is slow.
 	maxPendingBytes = 64 << 20
 )
@@ -96,7 +99,7 @@ func (w *baseWriter) startNext() {
 		return
 	}
 	ctx, cancel := context.WithCancel(w.svc.ctx)
-	job := &baseJob{target: w.target, plan: w.wanted[i], manifest: w.manifest, cancel: cancel}
+	job := &baseJob{target: w.target, plan: w.wanted[i], manifest: w.manifest, began: now, cancel: cancel}
 	w.running, w.wanted = job, slices.Delete(w.wanted, i, i+1)
 	w.svc.spawn(func() {
 		defer cancel()
@@ -111,8 +114,10 @@ func (w *baseWriter) finish(job *baseJob, err error, cancelled bool) {
 	switch n := job.plan.Shard; {
 	case cancelled || job.target != w.target || errors.Is(err, shard.ErrShardMoved):
 	case err != nil:
-		delay := min(max(2*w.failures[n].delay, minBaseRetryDelay), maxBaseRetryDelay)
-		w.failures[n] = baseRetry{delay, w.svc.opts.Clock.Elapsed() + delay, err}
+		now := w.svc.opts.Clock.Elapsed()
+		limit := min(cheapRetryDelay+retryCostFactor*(now-job.began), maxBaseRetryDelay)
+		delay := min(max(2*w.failures[n].delay, minBaseRetryDelay), limit)
+		w.failures[n] = baseRetry{delay, now + delay, err}
 		w.svc.opts.Logger.Warn("cannot write a base backup; retrying", "shard", n, "error", err)
 	default:
 		delete(w.failures, n)

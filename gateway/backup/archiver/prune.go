@@ -96,12 +96,27 @@ func (p *pruner) readLatest(ctx context.Context) (err error) {
 	return err
 }
 
+// pointToKeep returns the newest retained point at or before a time, or else the oldest. If publish has repeated that
+// point, it returns the original, whose time the undo of a flush may name.
+func (p *pruner) pointToKeep(ctx context.Context, at time.Time) (*archive.Manifest, error) {
+	retained := p.latest.Retention.Oldest
+	if at.Before(retained.Time) {
+		at = retained.Time
+	}
+	m, err := p.archive.PointAt(ctx, p.latest, at)
+	for err == nil && m.Number > retained.Number {
+		previous, _ := p.archive.Manifest(ctx, m.Number-1) // If it cannot be read, m serves as well.
+		if previous == nil || previous.Round != m.Round {
+			break
+		}
+		m = previous
+	}
+	return m, err
+}
+
 // keepFrom makes the newest point at or before a time the oldest, provided that it is complete.
 func (p *pruner) keepFrom(ctx context.Context, at time.Time) error {
-	if at.Before(p.latest.Retention.Oldest.Time) {
-		at = p.latest.Retention.Oldest.Time
-	}
-	oldest, err := p.archive.PointAt(ctx, p.latest, at)
+	oldest, err := p.pointToKeep(ctx, at)
 	if err != nil {
 		return err
 	}

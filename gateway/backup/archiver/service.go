@@ -93,6 +93,9 @@ func New(o Options) *Service {
 func (s *Service) ApplySettings(settings config.Backup) {
 	if old := s.settings.Swap(&settings); old.URL != settings.URL {
 		s.responder.reset()
+		if settings.URL == "" {
+			s.opts.Logger.Warn("backups have been turned off, because backup-url is no longer set", "url", old.URL)
+		}
 		if st := s.started.Load(); st != nil { // This ends the leader's term, even if Tick does nothing from now on.
 			s.opts.System.Root.Send(st.driver, tick{})
 		}

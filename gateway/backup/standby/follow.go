@@ -107,12 +107,14 @@ func (j *job) applyNext(ctx context.Context, next *increment) error {
 			return err
 		}
 	}
+	d := details{next.cursor.Encode(), j.shards.State}
 	if next.state != nil {
+		d.State = encodeState(next.state)
 		if err := j.adoptFunctions(ctx, next.state); err != nil {
 			return err
 		}
 	}
-	err := j.apply(ctx, j.positionAt(next.cursor.Manifest, complete), next.cursor.Encode(), next.changes)
+	err := j.apply(ctx, j.positionAt(next.cursor.Manifest, complete), d, next.changes)
 	if errors.Is(err, saga.ErrRolledBack) {
 		return reloadError("the changes of a restore point cannot be applied to the standby's keys")
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"time"
 
@@ -117,7 +118,7 @@ func (j *job) attempt(ctx context.Context) error {
 		// Renewing the position keeps a former leader, which may have published that state, from beginning its load.
 		renewed := *served
 		renewed.Nonce = nonce()
-		if err := j.apply(ctx, &renewed, j.shards.Cursor, nil); err != nil {
+		if err := j.apply(ctx, &renewed, j.shards.details, nil); err != nil {
 			return err
 		}
 		if err := j.publish(ctx, admission.UpstreamUp); err != nil {
@@ -174,14 +175,15 @@ func (j *job) positionAt(m *archive.Manifest, c content) *position {
 }
 
 // apply runs ~standbyapply on the shards as the job last saw them, and waits for the disk and the replicas as a client
-// would. next and cursor may be nil.
-func (j *job) apply(ctx context.Context, next *position, cursor []byte, changes []change) error {
-	if len(cursor) > maxCursorBytes {
-		cursor = nil
+// would. next may be nil.
+func (j *job) apply(ctx context.Context, next *position, d details, changes []change) error {
+	if len(d.Cursor) > maxCursorBytes {
+		d.Cursor = nil
 	}
-	args, after := [][]byte{[]byte(j.shards.summary()), nil, cursor}, j.shards
+	encoded := slices.Concat(d.Cursor, []byte("\n"), d.State)
+	args, after := [][]byte{[]byte(j.shards.summary()), nil, encoded}, j.shards
 	if next != nil {
-		args[1], after = []byte(next.encode()), &view{Positions: []string{next.encode()}, Cursor: cursor}
+		args[1], after = []byte(next.encode()), &view{Positions: []string{next.encode()}, details: d}
 	}
 	for _, c := range changes {
 		args = append(args, c)
@@ -279,7 +281,7 @@ func (j *job) reportSuccess() {
 			j.node.Logger.Info("standby is following the archive again")
 		}
 		m := j.cursor.Manifest
-		*r = report{Standby: j.id, Point: m.Time, Interval: m.Interval, State: m.State}
+		*r = report{Standby: j.id, Point: m.Time, Interval: m.Interval}
 	})
 }
 

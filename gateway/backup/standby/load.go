@@ -208,7 +208,7 @@ func (j *job) load(ctx context.Context) error {
 	if err := j.publish(ctx, admission.UpstreamLoading); err != nil {
 		return err
 	}
-	if err := j.apply(ctx, j.positionAt(d.Manifest, partial), nil, flushEverything()); err != nil {
+	if err := j.apply(ctx, j.positionAt(d.Manifest, partial), details{}, flushEverything()); err != nil {
 		return err
 	}
 	j.cursor = nil
@@ -225,7 +225,7 @@ func (j *job) load(ctx context.Context) error {
 		j.dropDownload() // A later point may not need the damaged object.
 	}
 	if err == nil {
-		err = j.apply(ctx, j.positionAt(d.Manifest, complete), d.cursor.Encode(), nil)
+		err = j.apply(ctx, j.positionAt(d.Manifest, complete), details{d.cursor.Encode(), encodeState(d.State)}, nil)
 	}
 	if err != nil {
 		return err
@@ -270,7 +270,7 @@ func (j *job) loadBatch(ctx context.Context, keys change) error {
 	for {
 		err := j.checkCapacity()
 		if err == nil {
-			if err = j.apply(ctx, nil, nil, []change{keys}); !errors.Is(err, saga.ErrDown) {
+			if err = j.apply(ctx, nil, details{}, []change{keys}); !errors.Is(err, saga.ErrDown) {
 				j.updateReport(func(r *report) { r.Problem = "" })
 				return err
 			}

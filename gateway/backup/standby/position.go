@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -10,7 +11,7 @@ import (
 )
 
 // position says what a shard's keys are. A shard stores it as one line of JSON, and the shard of slot 0 stores the
-// encoded archive.Cursor after that line.
+// details after that line.
 type position struct {
 	Standby string        `json:"standby"` // the admission.Upstream.ID under which it was written
 	Content content       `json:"content"`
@@ -37,22 +38,28 @@ func (p *position) encode() string {
 	return string(text)
 }
 
+// details is what only the shard of slot 0 stores about a point. Each field is one line of JSON, or is empty.
+type details struct {
+	Cursor []byte // see archive.Cursor.Encode
+	State  []byte // the source's users and settings
+}
+
 // view describes the positions of several shards at one instant.
 type view struct {
 	// Positions holds the distinct encoded positions in order. A shard that has none contributes "".
 	Positions []string
-	Cursor    []byte // empty if the shard of slot 0 has none
-	Keys      int64
+	details
+	Keys int64
 }
 
 // add adds a shard, given what it stores.
 func (v *view) add(stored string, hasSlotZero bool, keys int64) {
-	encoded, cursor, _ := strings.Cut(stored, "\n")
+	encoded, rest, _ := strings.Cut(stored, "\n")
 	if i, found := slices.BinarySearch(v.Positions, encoded); !found {
 		v.Positions = slices.Insert(v.Positions, i, encoded)
 	}
 	if hasSlotZero {
-		v.Cursor = []byte(cursor)
+		v.Cursor, v.State, _ = bytes.Cut([]byte(rest), []byte("\n"))
 	}
 	v.Keys += keys
 }

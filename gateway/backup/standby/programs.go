@@ -48,7 +48,7 @@ func shardStep(t *saga.Tx, shard int, name string, args ...[]byte) saga.Step {
 	return saga.Step{Cmd: t.Find(name), Args: append([][]byte{nil}, args...), Shard: shard}
 }
 
-// applySpec describes ~standbyapply <expected> <next> <cursor> [<change> ...], which makes the changes and gives all
+// applySpec describes ~standbyapply <expected> <next> <details> [<change> ...], which makes the changes and gives all
 // shards the position next. If next is empty, the shards keep their positions, and only those that change take part.
 // The reply is errConflict unless the shards' view has the expected summary, and saga.ErrRolledBack if a change does
 // not fit their keys.
@@ -75,7 +75,7 @@ const (
 func isFlushOrSwap(c []byte) bool { return c[0] == changeFlush || c[0] == changeSwap }
 
 func runApply(t *saga.Tx) {
-	expected, next, cursor, changes := t.Args[1], t.Args[2], t.Args[3], t.Args[4:]
+	expected, next, encodedDetails, changes := t.Args[1], t.Args[2], t.Args[3], t.Args[4:]
 	if t.Slots().KeyPatterns().Changing() != nil {
 		t.Out.Error(errPatternChanging)
 		return
@@ -88,7 +88,7 @@ func runApply(t *saga.Tx) {
 	for shard := 0; shard < t.Shards() && len(next) > 0; shard++ {
 		stored := next
 		if shard == t.Slots().Shard(0) {
-			stored = slices.Concat(next, []byte("\n"), cursor)
+			stored = slices.Concat(next, []byte("\n"), encodedDetails)
 		}
 		steps = append(steps, shardStep(t, shard, "~setposition", stored))
 	}

@@ -85,15 +85,12 @@ func (j *job) promote(ctx context.Context, o PromoteOptions) (incomplete string,
 			return "", err
 		}
 	}
-	if incomplete == "" {
-		_ = j.readState(ctx, j.id, j.cursor.Manifest.State) // The node otherwise keeps that of an earlier point.
-	}
 	p := j.shards.served()
 	p.Standby, p.Content, p.Nonce = j.id, promoted, nonce()
 	if o.Drill {
 		p.Source = ""
 	}
-	return incomplete, j.apply(ctx, p, nil, nil)
+	return incomplete, j.apply(ctx, p, details{State: j.shards.State}, nil)
 }
 
 // recordPromotion takes the archive over, and returns the time of the source's last point. The promotion stays pending

@@ -110,7 +110,7 @@ func (s *Service) Reset(ctx context.Context) error {
 		if j.shards.promotion(j.id) != nil || j.shards.hasOwnKeys() {
 			return nil
 		}
-		return j.apply(ctx, &position{Standby: j.id, Content: promoted, Nonce: nonce()}, nil, flushEverything())
+		return j.apply(ctx, &position{Standby: j.id, Content: promoted, Nonce: nonce()}, details{}, flushEverything())
 	})
 	if err == nil {
 		s.node.Logger.Warn("standby reset; clients can write")

@@ -55,25 +55,22 @@ type Options struct {
 // Service is a node's part in a standby. It runs the job while the node leads the catalog, and carries out the requests
 // of operators. It is safe for concurrent use.
 type Service struct {
-	node        Options
-	ctx         context.Context // cancelled when the node stops
-	cancel      context.CancelFunc
-	running     sync.WaitGroup
-	changed     chan struct{}
-	report      atomic.Pointer[report] // the latest one, from this node's job or from the leader
-	reported    chan struct{}          // wakes keepState
-	sourceState atomic.Pointer[sourceState]
+	node    Options
+	ctx     context.Context // cancelled when the node stops
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	changed chan struct{}
+	report  atomic.Pointer[report] // the latest one, from this node's job or from the leader
 }
 
 // report is what a job tells all nodes about the standby.
 type report struct {
-	Standby  string           `json:"standby"` // see position
-	Point    time.Time        `json:"point,omitzero"`
-	Interval time.Duration    `json:"interval,omitempty"` // see archive.Manifest.Interval
-	State    archive.StateRef `json:"state,omitzero"`
-	Stopped  bool             `json:"stopped,omitempty"`
-	Progress string           `json:"progress,omitempty"`
-	Problem  string           `json:"problem,omitempty"`
+	Standby  string        `json:"standby"` // see position
+	Point    time.Time     `json:"point,omitzero"`
+	Interval time.Duration `json:"interval,omitempty"` // see archive.Manifest.Interval
+	Stopped  bool          `json:"stopped,omitempty"`
+	Progress string        `json:"progress,omitempty"`
+	Problem  string        `json:"problem,omitempty"`
 }
 
 // topic is the peer topic of reports, which are JSON.
@@ -90,7 +87,7 @@ const (
 
 // New returns a node's Service. It must be called before peer connections are opened, and the caller must call Stop.
 func New(o Options) *Service {
-	s := &Service{node: o, changed: make(chan struct{}, 1), reported: make(chan struct{}, 1)}
+	s := &Service{node: o, changed: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.report.Store(&report{})
 	o.Peers.Listen(topic, s.handleReport)
@@ -98,10 +95,7 @@ func New(o Options) *Service {
 }
 
 // Start makes the Service act on the catalog's record. Call it once the node is serving.
-func (s *Service) Start() {
-	s.running.Go(s.supervise)
-	s.running.Go(s.keepState)
-}
+func (s *Service) Start() { s.running.Go(s.supervise) }
 
 // Stop stops this node's job. The cluster remains a standby.
 func (s *Service) Stop() {
@@ -110,11 +104,9 @@ func (s *Service) Stop() {
 }
 
 // Changed notifies the Service that the catalog's record or the topology has changed. It does not block.
-func (s *Service) Changed() { wake(s.changed) }
-
-func wake(c chan<- struct{}) {
+func (s *Service) Changed() {
 	select {
-	case c <- struct{}{}:
+	case s.changed <- struct{}{}:
 	default:
 	}
 }
@@ -184,7 +176,6 @@ func (s *Service) lead(t term) {
 		}
 		if r := s.report.Load(); r != sent || time.Since(sentAt) >= reportInterval {
 			sent, sentAt = r, time.Now()
-			wake(s.reported)
 			text, _ := json.Marshal(r) // The encoding of a report cannot fail.
 			for _, n := range s.node.Peers.Peers() {
 				s.node.Peers.Send(n, topic, text)
@@ -200,10 +191,12 @@ func (s *Service) handleReport(from topology.MemberNumber, content []byte, respo
 	}
 	if from == s.node.Topology.Load().Leader {
 		s.report.Store(r)
-		wake(s.reported)
 	}
 	return nil
 }
+
+// PromotionPending reports whether the cluster has been promoted, but has not recorded that in the archive yet.
+func (s *Service) PromotionPending() bool { return s.node.State.Load().Promotion.URL != "" }
 
 // Stats returns this node's view of the standby, or nil if the cluster is not one. It does not block.
 func (s *Service) Stats() *stats.Standby {

@@ -186,13 +186,13 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		DiskAvailable: s.DiskAvailable.Load(),
 		Backup:        rp.Archiver.Status().Report(),
 		Standby:       rp.Standby.Stats(),
-		Superseded:    limits.Superseded,
-		Access:        s.Access.Load(),
-		Settings:      rp.settingOrigins(),
-		Memory:        rp.memoryVitals(),
-		Unloaded:      saves.Unloaded,
-		Connectivity:  connectivity(srv),
-		Credentials:   *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
+		Superseded:    limits.Superseded, PromotionPending: rp.Standby.PromotionPending(),
+		Access:       s.Access.Load(),
+		Settings:     rp.settingOrigins(),
+		Memory:       rp.memoryVitals(),
+		Unloaded:     saves.Unloaded,
+		Connectivity: connectivity(srv),
+		Credentials:  *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
 	}
 }
 

@@ -54,21 +54,23 @@ type Vitals struct {
 	Backup  *Backup  `json:"backup,omitempty"`  // nil if backups are off
 	Standby *Standby `json:"standby,omitempty"` // nil unless the cluster is a standby
 	// Superseded means that the cluster refuses writes because its standby has been promoted.
-	Superseded      bool    `json:"superseded,omitempty"`
-	MaxClients      int     `json:"max_clients"`
-	MaxOutputBuffer int64   `json:"max_output_buffer"` // the largest client output buffer, in bytes
-	Evicts          bool    `json:"evicts"`            // the node evicts at maxmemory, so being full is normal
-	DiskUsage       float64 `json:"disk_usage"`        // used fraction of the change log's disk, from 0 to 1
-	DiskAvailable   int64   `json:"disk_available"`    // free bytes on that disk, or 0 if the node keeps no log
-	DiskFull        bool    `json:"disk_full"`         // the disk accepts no more writes
-	LogStalled      bool    `json:"log_stalled"`       // the disk has failed a write, so the log commits nothing
-	TooFewReplicas  bool    `json:"too_few_replicas"`  // writes are refused because of min-replicas-to-write
-	MinReplicas     int     `json:"min_replicas"`      // min-replicas-to-write, or 0 if it is turned off
-	SyncMillis      int64   `json:"fsync_ms"`          // duration of the last fsync of the change log
-	SaveFailed      bool    `json:"save_failed"`
-	Panics          uint64  `json:"panics"`        // recovered panics
-	LargestKey      KeySize `json:"largest_key"`   // from a key survey in the last few minutes
-	AlertSilence    string  `json:"alert_silence"` // the alert-silence setting
+	Superseded bool `json:"superseded,omitempty"`
+	// PromotionPending means that the cluster has been promoted, but has not recorded that in the archive yet.
+	PromotionPending bool    `json:"promotion_pending,omitempty"`
+	MaxClients       int     `json:"max_clients"`
+	MaxOutputBuffer  int64   `json:"max_output_buffer"` // the largest client output buffer, in bytes
+	Evicts           bool    `json:"evicts"`            // the node evicts at maxmemory, so being full is normal
+	DiskUsage        float64 `json:"disk_usage"`        // used fraction of the change log's disk, from 0 to 1
+	DiskAvailable    int64   `json:"disk_available"`    // free bytes on that disk, or 0 if the node keeps no log
+	DiskFull         bool    `json:"disk_full"`         // the disk accepts no more writes
+	LogStalled       bool    `json:"log_stalled"`       // the disk has failed a write, so the log commits nothing
+	TooFewReplicas   bool    `json:"too_few_replicas"`  // writes are refused because of min-replicas-to-write
+	MinReplicas      int     `json:"min_replicas"`      // min-replicas-to-write, or 0 if it is turned off
+	SyncMillis       int64   `json:"fsync_ms"`          // duration of the last fsync of the change log
+	SaveFailed       bool    `json:"save_failed"`
+	Panics           uint64  `json:"panics"`        // recovered panics
+	LargestKey       KeySize `json:"largest_key"`   // from a key survey in the last few minutes
+	AlertSilence     string  `json:"alert_silence"` // the alert-silence setting
 	// KeyTime is the command time spent on all keys, in seconds per elapsed second. The fractions in NodeReport.HotKeys
 	// are relative to it.
 	KeyTime float64 `json:"key_time"`

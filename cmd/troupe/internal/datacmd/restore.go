@@ -424,7 +424,8 @@ func (r *restoreRun) clusterBackup() *stats.Backup {
 
 // printUndo shows the command that returns the selection to a point. It is not wrapped, so that it can be pasted.
 func (r *restoreRun) printUndo(url string, point time.Time) {
-	fmt.Fprintf(r.out, "To undo this restore and later writes, run `troupe restore %s --at %s%s --replace`.\n",
+	fmt.Fprintf(r.out, "To undo this restore, and all writes since the cluster's last point before it, run "+
+		"`troupe restore %s --at %s%s --replace`.\n",
 		suggest.Quote(restore.Printable(url)), restore.FormatTime(point), r.selectionFlags)
 }
 
