@@ -51,7 +51,7 @@ var troupeHelpLines = []string{
 	"    Runs a step of `troupe import` and returns the import status as JSON. START and FILES delete all keys.",
 	"    After FILES, send the contents of RDB files with DATA, and finish with an empty DATA.",
 	"IMPORT MERGED <keys>",
-	"    Records that `troupe restore --merge` has written this many keys, for the status and the audit log.",
+	"    Records that a restore with --merge has written this many keys, for the status and the audit log.",
 	"KEY-PATTERN LIST | ADD <pattern> | REMOVE <pattern>",
 	"    Manages the patterns, such as bull:*:, whose matching part of a key acts as its hash tag.",
 	"    A pattern can be added or removed only while no key matches it.",
