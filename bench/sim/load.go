@@ -90,7 +90,9 @@ func (l *Load) Run(seed uint64, runNode RunNode, dir string) (result LoadResult,
 			r := c.newLoadRun(l.tag, c.machines)
 			check := l.app(r)
 			if l.placement == "auto" {
+				deadline := time.Now().Add(gatherTime)
 				c.expectPlacement(!l.staysSparse)
+				r.awaitOps(warmUpOps, time.Until(deadline)) // The rate can take longer than warmUpTime to rise.
 			}
 			result = r.measure(check)
 		}
