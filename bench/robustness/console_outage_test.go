@@ -50,7 +50,7 @@ func TestConsoleWithoutQuorum(t *testing.T) {
 		{"tasks/rebalance", "The balance is unknown", "balanced"},
 		{"backups", "Restorable", "running"},
 		{"performance", "no quorum", "idle"},
-		{"node/n2", "These are its last figures", "idle"},
+		{"node/n2", "These are its last metrics", "idle"},
 	} {
 		page.open(screen.name)
 		page.awaitText("main", screen.want)

@@ -85,7 +85,7 @@ func TestImportIsExemptFromClientLimits(t *testing.T) {
 		if st := importStatus(t, node); st.Syncs != 1 || st.Phase != phases.Following {
 			t.Errorf("the import from %s was interrupted: %+v", url, st)
 		}
-		runLines(t, node, "CONFIG SET proto-max-bulk-len 1mb") // Only an import with PSYNC is exempt from this one.
+		runLines(t, node, "CONFIG SET proto-max-bulk-len 1mb") // This limit applies to imports without PSYNC.
 	}
 }
 

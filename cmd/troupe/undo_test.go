@@ -11,16 +11,25 @@ import (
 
 var undoLine = regexp.MustCompile(`To undo it:\n  (.*)`)
 
+// flush runs commands that include a flush. It skips the test if they take so long that the flush may have stopped
+// waiting for its restore point, because the undo is then not promised to be complete.
+func (n *testNode) flush(commands ...string) {
+	n.t.Helper()
+	const flushTimeout = 900 * time.Millisecond
+	began := time.Now()
+	n.do(commands...)
+	if took := time.Since(began); took >= flushTimeout {
+		n.t.Skipf("the flush took %v; the scenario backups-flushes checks the undo in virtual time", took)
+	}
+}
+
 // pasteUndo waits until `troupe backup list` shows the given number of undos, and runs the last one.
 func (n *testNode) pasteUndo(dir string, count int, flags ...string) {
 	n.t.Helper()
 	var undos [][]string
 	for began := time.Now(); len(undos) < count; time.Sleep(5 * time.Millisecond) {
 		out, err := runCommand(n.t.Context(), "backup", "list", dir)
-		if strings.Contains(out, "No restore point could be taken") {
-			n.t.Skip("the disk has stalled for a second; the simulation covers the wait in virtual time")
-		}
-		if err != nil || time.Since(began) > testTimeout {
+		if err != nil || time.Since(began) > testTimeout || strings.Contains(out, "No restore point could be taken") {
 			n.t.Fatalf("%s%v", out, err)
 		}
 		undos = undoLine.FindAllStringSubmatch(out, -1)
@@ -45,17 +54,17 @@ func TestSuggestedUndo(t *testing.T) {
 	for _, name := range []string{"f", "g", "h"} {
 		node.expect(name, "FUNCTION", "LOAD", libraryNamed(name))
 	}
-	node.do("MSET token 1 a 1", "SELECT 1", "SET page 1", "FLUSHDB", "SELECT 0", "DEL token")
+	node.flush("MSET token 1 a 1", "SELECT 1", "SET page 1", "FLUSHDB", "SELECT 0", "DEL token")
 	node.pasteUndo(dir, 1)
 	node.expectContents("0:a=1 1:page=1 f g h")
 
-	node.do("SET a 2", "FLUSHALL", "FUNCTION DELETE f", "FUNCTION DELETE g")
+	node.flush("SET a 2", "FLUSHALL", "FUNCTION DELETE f", "FUNCTION DELETE g")
 	node.pasteUndo(dir, 2)
 	node.expectContents("0:a=2 1:page=1 h")
 	node.pasteUndo(dir, 3)
 	node.expectContents("0:a=2 1:page=1 f h")
 
-	node.do("SET token 1", "MULTI", "FUNCTION FLUSH", "EXEC", "DEL token")
+	node.flush("SET token 1", "MULTI", "FUNCTION FLUSH", "EXEC", "DEL token")
 	node.pasteUndo(dir, 5)
 	node.expectContents("0:a=2 1:page=1 f h")
 
@@ -63,7 +72,7 @@ func TestSuggestedUndo(t *testing.T) {
 	node.pasteUndo(dir, 6) // Each swap of an undo is an event too.
 	node.expectContents("0:a=2 1:page=1 f h")
 
-	node.do("SET a 3", "MULTI", "SWAPDB 0 1", "SWAPDB 1 2", "SELECT 2", "FLUSHDB", "EXEC")
+	node.flush("SET a 3", "MULTI", "SWAPDB 0 1", "SWAPDB 1 2", "SELECT 2", "FLUSHDB", "EXEC")
 	node.pasteUndo(dir, 8)
 	node.expectContents("0:a=3 1:page=1 f h")
 

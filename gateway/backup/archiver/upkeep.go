@@ -24,7 +24,8 @@ const (
 	minGrowthPeriod, maxGrowthPeriod = 2 * time.Hour, 24 * time.Hour
 )
 
-// upkeep is the state of the tasks that the owner's leader runs beside the rounds.
+// upkeep holds the state of the leader's periodic tasks, which read the voters' clocks and audit and measure the
+// archive.
 type upkeep struct {
 	archiveID                                       uint64
 	readingClocks, auditing, readingBack, measuring task

@@ -47,8 +47,8 @@ func (a *Archive) Latest(ctx context.Context) (*Manifest, error) {
 	return a.Manifest(ctx, number)
 }
 
-// Head returns the manifest that a writer must continue, or nil if there is none. That is the newest manifest or, if it
-// is damaged, a substitute with its number, which follows the last intact one and has a gap in all slots.
+// Head returns the newest manifest, or nil if there is none. If that manifest is damaged, Head returns a substitute
+// with the same number and a gap in all slots, so that a writer can still create the next manifest.
 func (a *Archive) Head(ctx context.Context) (*Manifest, error) {
 	m, err := a.Latest(ctx)
 	damage, damaged := errors.AsType[*ObjectError](err)

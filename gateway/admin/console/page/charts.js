@@ -266,8 +266,8 @@ function NodeChoice() {
 
 function CoverageNote({ data }) {
   if (data && chartedNode.value && !chartedSecond(view.value).coverage) {
-    const figures = endedAt(data) ? ` These are its last figures, up to ${formatTimeOrDate(endedAt(data))}.` : ''
-    return html`<span id="last-minutes" class="text-warn">This node is not reporting.${figures}</span>`
+    const note = endedAt(data) ? ` These are its last metrics, up to ${formatTimeOrDate(endedAt(data))}.` : ''
+    return html`<span id="last-minutes" class="text-warn">This node is not reporting.${note}</span>`
   }
   if (!data?.values.coverage.some(isIncomplete)) return null
   return html`

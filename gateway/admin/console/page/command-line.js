@@ -21,7 +21,7 @@ const prompt = db => `db${db}>`
 // newEntry shows only the name of a command, until the node has said which of its arguments are secrets.
 const newEntry = command => ({ echo: `${commandName(command) ?? ''} …`.trim() })
 
-// recall returns the line of an entry up to its first hidden part, so that no placeholder is run by mistake.
+// recall returns a history entry up to its first hidden argument, so that the mask is never sent as a value.
 const recall = entry => entry?.line ?? entry?.echo.replace(/(\S*\(redacted\)|…).*/s, '') ?? ''
 
 // runAndShow runs a command in the database db, and displays it with its reply. It returns the result of runCommand.

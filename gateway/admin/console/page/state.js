@@ -27,7 +27,7 @@ export const darkMode = signal(
 
 export const writable = computed(() => unlockedUntil.value > clock.value)
 export const headline = computed(() => view.value?.findings[0])
-// outage says why the figures may not cover the whole cluster, or is '' if they do.
+// outage explains why the metrics may not cover the whole cluster. It is '' if they do.
 export const outage = computed(() => {
   const { quorum, self, shards } = view.value, missing = shards.filter(shard => !shard.up).length
   if (!quorum) return `${self || 'this node'} has no quorum`
