@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -174,6 +175,14 @@ func (t *InlineTxn) JoinTime(shard int, at, now int64) engine.Timing {
 // ShardBlocked reports whether a saga's lock prevents the transaction from using all keys of a shard.
 func (t *InlineTxn) ShardBlocked(shard int) bool { return t.engine(shard).AnyLocked() }
 
+// StepBlocked reports whether the transaction must not run a step without a key on a shard.
+func (t *InlineTxn) StepBlocked(shard int, cmd *command.Info) bool {
+	if cmd.Flags&command.ReadsIndex != 0 {
+		return t.engine(shard).IndexBlocked()
+	}
+	return t.ShardBlocked(shard)
+}
+
 // KeyBlocked reports whether a saga's lock prevents the transaction from using a key at time now.
 func (t *InlineTxn) KeyBlocked(shard, db int, name []byte, now int64) bool {
 	e := t.engine(shard)
@@ -205,7 +214,7 @@ func (t *InlineTxn) QueuePrefetch(shard, db int, slot uint16, name []byte) {
 func (t *InlineTxn) Prefetch() { t.prefetcher.Fetch() }
 
 // Step runs a command on a shard. It returns false, without any effect, if a saga has locked the command's key or the
-// command exceeds r.MaxElements. For a command without a key, the caller must have checked ShardBlocked.
+// command exceeds r.MaxElements. For a command without a key, the caller must have checked StepBlocked.
 func (t *InlineTxn) Step(shard int, r *engine.Request) (ran bool) {
 	e := t.engine(shard)
 	if r.Key > 0 && e.MustWait(r.DB, r.Args[r.Key], r.Now, !t.writes) && !t.hasGrant(e, r.DB, r.Args[r.Key]) {

@@ -446,7 +446,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	if s.Each != nil {
 		return r.txn.StepEach(shardIndex, &r.request, s.Each)
 	}
-	if s.Key == 0 && !r.wholeShards.Has(shardIndex) && r.txn.ShardBlocked(shardIndex) {
+	if s.Key == 0 && r.txn.StepBlocked(shardIndex, s.Cmd) {
 		return false
 	}
 	r.request.MaxElements = r.env.Chunks.MaxInline

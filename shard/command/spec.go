@@ -114,6 +114,9 @@ const (
 	// Enqueues marks the commands with which a client hands work to others: those that push to a list, add to a
 	// stream or publish a message. In a pipeline, they wait for the earlier writes that do not have this flag.
 	Enqueues
+	// ReadsIndex marks steps without a key that read only an index of the shard, and that tolerate the uncommitted
+	// changes in it. They take the lock locks.Intent instead of the lock on all keys.
+	ReadsIndex
 )
 
 // ExecName is the name of the internal command that runs the commands of a transaction.

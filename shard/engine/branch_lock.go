@@ -58,9 +58,12 @@ func (bt *branchTable) lockKeys(ks *keyspace.Keyspace, owner uint64, t *Task) {
 		bt.locks.AcquireKey(t.Locks[i].Key, owner, t.ReadOnly)
 	}
 	for i := range t.Steps {
-		if s := &t.Steps[i]; s.Each == nil {
+		switch s := &t.Steps[i]; {
+		case s.readsIndex():
+			bt.locks.AcquireShared(locks.Intent, owner)
+		case s.Each == nil:
 			bt.locks.AcquireKey(locks.KeyOf(s.DB, s.Args[s.Key]), owner, t.ReadOnly)
-		} else {
+		default:
 			s.eachLock(func(key locks.Key) { bt.locks.AcquireKey(key, owner, t.ReadOnly) })
 		}
 	}

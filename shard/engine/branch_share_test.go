@@ -3,6 +3,7 @@ package engine_test
 import (
 	"testing"
 
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -108,6 +109,35 @@ func TestReadsAreRepeatableForWriters(t *testing.T) {
 	s.do(s.runTask(5, 1, "GET a", "SET b 2"), "5 ran $1 1 +OK")
 	s.commit(5)
 	s.do(s.runTask(6, 1, "GET a"), "6 ran $-1")
+	s.commit(6)
+	s.expectIdle()
+}
+
+func TestIndexReadsConflictOnlyWithTheLockOnAllKeys(t *testing.T) {
+	s := newTestShard(t)
+	shardTask := func(saga engine.SagaID, flags command.Flag) *engine.Task {
+		task, info := s.readTask(saga), *s.Table.Find("strlen")
+		info.Spec = new(*info.Spec)
+		info.Flags |= flags
+		task.Steps = []engine.SagaStep{{Cmd: &info, Args: splitArgs("STRLEN")}}
+		return task
+	}
+	s.do(s.runTask(2, 1, "SET a 1"), "2 ran +OK")
+	s.do(shardTask(3, command.ReadsIndex), "3 ran :0")
+	s.do(shardTask(4, command.ReadsIndex), "4 ran :0")
+	s.do(s.runTask(2, 1, "SET b 1"), "2 ran +OK")
+	s.commit(2)
+	s.commit(3)
+	if s.Engine.IndexBlocked() {
+		t.Error("a reader blocks the index")
+	}
+	s.do(shardTask(5, 0), "5 waits")
+	s.commit(4, "5 ran :0")
+	if !s.Engine.IndexBlocked() {
+		t.Error("the lock on all keys does not block the index")
+	}
+	s.do(shardTask(6, command.ReadsIndex), "6 waits")
+	s.commit(5, "6 ran :0")
 	s.commit(6)
 	s.expectIdle()
 }

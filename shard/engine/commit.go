@@ -279,7 +279,7 @@ func (e *Engine) suspend(b *branch) {
 		return
 	}
 	b.changes = e.KS.Txns.Changes(b.txn)
-	e.changeUnlogged(b, func() { e.KS.Rollback(&b.journal) })
+	e.changeUnlogged(b, func() { e.KS.Suspend(&b.journal) })
 	e.copyLockedKeys(b.saga)
 	// A commit will apply only the changes to the data, as it does after a failover. Feeds, watches and client tracking
 	// would not see them, so they are reset.

@@ -451,6 +451,11 @@ func (e *Engine) canReadShared(key locks.Key) bool {
 // AnyLocked reports whether any lock on the shard is held or waited for.
 func (e *Engine) AnyLocked() bool { return e.branches.locks.Len() > 0 }
 
+// IndexBlocked is like MustWait for a step with the flag command.ReadsIndex.
+func (e *Engine) IndexBlocked() bool {
+	return e.awaitsPoint() || e.branches.locks.Blocks(locks.Intent) && !e.branches.locks.OnlyShared(locks.Intent)
+}
+
 // HasSharedKeys reports whether any key is shared by more than one saga.
 func (e *Engine) HasSharedKeys() bool { return e.branches.locks.HasSharedKeys() }
 

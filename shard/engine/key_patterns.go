@@ -74,7 +74,7 @@ func (e *Engine) assertHoldsKey(r *Request) {
 // that.
 func (e *Engine) servesKeysOf(t *Task) bool {
 	if e.awaitsPoint() {
-		return !slices.ContainsFunc(t.Steps, func(s SagaStep) bool { return s.Key > 0 })
+		return !slices.ContainsFunc(t.Steps, func(s SagaStep) bool { return s.Key > 0 || s.readsIndex() })
 	}
 	if e.KS.KeyPatterns() == nil {
 		return true
@@ -82,6 +82,6 @@ func (e *Engine) servesKeysOf(t *Task) bool {
 	serves := !slices.ContainsFunc(t.Locks, func(l Lock) bool {
 		return (!l.All || l.Serve) && !e.KS.ServesName([]byte(l.Name))
 	})
-	t.eachKey(func(s *SagaStep, key locks.Key) { serves = serves && (s.Key == 0 || e.KS.ServesName([]byte(key.Name))) })
+	t.eachKey(func(_ *SagaStep, key locks.Key) { serves = serves && e.KS.ServesName([]byte(key.Name)) })
 	return serves
 }

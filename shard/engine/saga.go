@@ -130,6 +130,9 @@ type SagaStep struct {
 	Expect   Expectation
 }
 
+// readsIndex reports whether the step needs only the lock locks.Intent.
+func (s *SagaStep) readsIndex() bool { return s.Key == 0 && s.Cmd.Flags&command.ReadsIndex != 0 }
+
 // Expectation is the outcome that a coordinator assumed for a step without waiting for its reply. The shard must check
 // the assumption before it votes, because a sweep may commit a transaction on the strength of its votes alone. If the
 // assumption is wrong, the task fails.

@@ -74,9 +74,9 @@ func (s *SagaStep) eachLock(f func(locks.Key)) {
 	s.eachName(func(name []byte) { f(locks.KeyOf(s.DB, name)) })
 }
 
-// eachName calls f with the name of each key of a step that does not apply to the whole shard.
+// eachName calls f with the name of each key of a step. A step that applies to the whole shard has none.
 func (s *SagaStep) eachName(f func(name []byte)) {
-	if s.Each == nil {
+	if s.Key > 0 && s.Each == nil {
 		f(s.Args[s.Key])
 	}
 	for rest := s.Each; len(rest) > 0; {

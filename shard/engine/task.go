@@ -154,7 +154,7 @@ func (w *Work) locksAllKeys() bool {
 		}
 	}
 	for i := range w.Steps {
-		if w.Steps[i].Key == 0 {
+		if s := &w.Steps[i]; s.Key == 0 && !s.readsIndex() {
 			return true
 		}
 	}

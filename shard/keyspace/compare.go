@@ -24,6 +24,8 @@ func (ks *Keyspace) Difference(other *Keyspace, k *Key, limit int) string {
 	case ks.Arena.Tag(a) != other.Arena.Tag(b):
 		return fmt.Sprintf("key %d %q: tag is %#x, but %#x in the copy",
 			k.DB, k.Name, ks.Arena.Tag(a), other.Arena.Tag(b))
+	case !ks.labelsAreIndexed(k, ks.Object(a)), !other.labelsAreIndexed(k, other.Object(b)):
+		return fmt.Sprintf("key %d %q: a label index is out of date", k.DB, k.Name)
 	case ks.length(a) != other.length(b), ks.length(a) <= limit && !ks.sameValue(other, a, b):
 		return fmt.Sprintf("key %d %q: the value differs in the copy", k.DB, k.Name)
 	}

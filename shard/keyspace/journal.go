@@ -17,6 +17,8 @@ type Journal struct {
 	// created is the most recent large value created under this journal. Changes to its elements need no entries,
 	// because rolling back its key removes the whole value.
 	created Object
+	// labelEntries stay in the label index until the journal ends.
+	labelEntries []*labelEntry
 }
 
 // insertRun is a single journal entry for adjacent insertions into a large list.
@@ -114,7 +116,10 @@ func (j *Journal) clear() {
 	for _, v := range j.shared {
 		v.Release()
 	}
-	j.created, j.shared, j.savedBytes = nil, nil, 0
+	for _, e := range j.labelEntries {
+		e.release()
+	}
+	j.created, j.shared, j.labelEntries, j.savedBytes = nil, nil, nil, 0
 	if cap(j.undo) > maxReusedEntries || cap(j.bytes) > maxReusedBytes {
 		*j = Journal{}
 		return

@@ -182,6 +182,7 @@ type db struct {
 	slotWeights  slotWeights    // see pickTable
 	fieldIndex   *expiryIndex   // the hashes with expiring fields; nil while tables is nil
 	fieldCursor  uint64         // like expiryCursor, for fieldIndex
+	labels       *labelIndex    // nil until a value with labels is added
 }
 
 // New returns an empty keyspace for the slots [first, first+count). seed is the seed of its hash function.
@@ -403,6 +404,9 @@ func (ks *Keyspace) detachObject(r data.Ref) Object {
 	l := o.link()
 	l.ref, ks.cachedObject = 0, nil
 	ks.Arena.AddHeapBytes(-l.heapBytes)
+	if labeled, ok := o.(LabeledObject); ok {
+		ks.unindexLabels(labeled.labeledLink())
+	}
 	ks.objects[i] = nil
 	ks.objectFree = append(ks.objectFree, i)
 	if len(ks.objectFree) > maxIdleObjectSlots {

@@ -124,6 +124,8 @@ func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.R
 	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
 	if o.Kind() == Hash {
 		ks.IndexFields(k, newRef)
+	} else if labeled, ok := o.(LabeledObject); ok {
+		ks.indexLabels(k, labeled.labeledLink())
 	}
 	return newRef
 }
@@ -162,6 +164,9 @@ func (ks *Keyspace) Move(src *Key, r data.Ref, dst *Key) {
 	}
 	ks.Arena.SetClock(moved, ks.Arena.Clock(r))
 	ks.relink(moved)
+	if labeled, ok := ks.Object(moved).(LabeledObject); ok {
+		ks.indexLabels(dst, labeled.labeledLink())
+	}
 	ks.drop(src, r, cell)
 }
 

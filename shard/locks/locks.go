@@ -2,6 +2,7 @@ package locks
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"unsafe"
@@ -17,6 +18,10 @@ type Key struct {
 	DB   uint8
 	All  bool
 }
+
+// Intent is an intention lock. It covers no key, and is always shared, so it conflicts only with the lock on all keys.
+// Table.Keys and Table.Held omit it.
+var Intent = Key{DB: math.MaxUint8}
 
 // KeyOf returns a Key that aliases name, so it is valid only as long as name does not change. A Table copies the names
 // that it retains.
@@ -226,7 +231,7 @@ func (t *Table) ForceAcquire(key Key, owner uint64) {
 func (t *Table) Keys(owner uint64, f func(Key)) {
 	if c := t.owners.Get(owner); c != nil {
 		for _, e := range c.keys {
-			if e != &t.allKeys {
+			if e != &t.allKeys && e.db != Intent.DB {
 				f(Key{Name: string(e.name), DB: e.db})
 			}
 		}
@@ -238,7 +243,7 @@ func (t *Table) Keys(owner uint64, f func(Key)) {
 func (t *Table) Held(owner uint64, f func(db uint8, name []byte)) (allKeys bool) {
 	if c := t.owners.Get(owner); c != nil {
 		for _, e := range c.keys {
-			if e != &t.allKeys {
+			if e != &t.allKeys && e.db != Intent.DB {
 				f(e.db, e.name)
 			}
 		}
