@@ -22,11 +22,12 @@ const (
 
 // Names of the workload groups.
 const (
-	allWorkloads = "all"      // the standard suite
-	allTypes     = "types"    // the per-data-type workloads
-	allCommands  = "commands" // the workloads of less common commands
-	allScripts   = "scripts"  // the workloads of Lua scripts
-	allHotKeys   = "hot"      // the hot-key workloads
+	allWorkloads = "all"        // the standard suite
+	allTypes     = "types"      // the per-data-type workloads
+	allCommands  = "commands"   // the workloads of less common commands
+	allScripts   = "scripts"    // the workloads of Lua scripts
+	allSeries    = "timeseries" // the workloads of time series
+	allHotKeys   = "hot"        // the hot-key workloads
 )
 
 // Kinds of peers. In this package, a peer is a server that the target is compared with. It is written as KIND=PATH,
@@ -123,8 +124,8 @@ type Config struct {
 	TargetPID int
 
 	// Workloads lists the workloads to run. Each element is a name returned by the Workloads function, "all" for the
-	// standard suite, or one of the groups "types", "commands", "scripts" and "hot". The memory workloads "fill" and
-	// "idle" always run first, and the hot-key workloads last.
+	// standard suite, or one of the groups "types", "commands", "scripts", "timeseries" and "hot". The memory workloads
+	// "fill" and "idle" always run first, and the hot-key workloads last.
 	Workloads []string
 	// Commands lists single-command workloads in the syntax of workload.Custom. They run after Workloads.
 	Commands []string
@@ -221,7 +222,7 @@ func DefaultConfig() Config {
 // Workloads returns the names of all individual workloads that Config.Workloads accepts.
 func Workloads() []string {
 	return slices.Concat(workload.Names(), workload.TypeNames(), workload.CommandNames(), workload.ScriptNames(),
-		hotKeyNames(), []string{MemoryFill, MemoryIdle})
+		workload.TimeSeriesNames(), hotKeyNames(), []string{MemoryFill, MemoryIdle})
 }
 
 // Validate returns all problems with the configuration. Each error names the flag and the values that it accepts.
@@ -376,7 +377,7 @@ func (c *Config) validateLoad() error {
 			errs = append(errs, fmt.Errorf("--command: %w", err))
 		}
 	}
-	known := append(Workloads(), allWorkloads, allTypes, allCommands, allScripts, allHotKeys)
+	known := append(Workloads(), allWorkloads, allTypes, allCommands, allScripts, allSeries, allHotKeys)
 	for _, name := range c.Workloads {
 		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
 			errs = append(errs, fmt.Errorf("--workloads %q: expected any of %s", name, strings.Join(known, ", ")))
@@ -437,6 +438,8 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 			})...)
 		case allScripts:
 			names = append(names, workload.ScriptNames()...)
+		case allSeries:
+			names = append(names, workload.TimeSeriesNames()...)
 		case allHotKeys:
 		case MemoryFill:
 			fill = true

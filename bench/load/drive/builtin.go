@@ -39,13 +39,17 @@ func (d Builtin) Open(ctx context.Context, job Job) (Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.open(ctx, job, template, routes, func(loop int) *workload.Sources {
-		return job.Shape.Sources(job.Skew, uint64(loop)+1)
+	shared := make([]*workload.Sources, job.Threads)
+	for loop := range shared {
+		shared[loop] = job.Shape.Sources(job.Skew, uint64(loop)+1)
+	}
+	return d.open(ctx, job, template, routes, func(loop, client int) *workload.Sources {
+		return shared[loop].ForClient(client, job.Clients, job.Shape.Collections)
 	})
 }
 
 func (d Builtin) open(
-	ctx context.Context, job Job, t *workload.Template, r *routes, sources func(int) *workload.Sources,
+	ctx context.Context, job Job, t *workload.Template, r *routes, sources func(loop, client int) *workload.Sources,
 ) (*session, error) {
 	newLoop := d.newLoop
 	if newLoop == nil {
@@ -57,7 +61,6 @@ func (d Builtin) open(
 	s := &session{job: job}
 	threads := min(job.Threads, job.Clients)
 	for l := range threads {
-		routeSources := r.sources(sources(l))
 		var conns []net.Conn
 		var pipes []*pipe
 		for range share(job.Clients, threads, l) {
@@ -69,7 +72,7 @@ func (d Builtin) open(
 				return nil, fmt.Errorf("connection %d of %d: %w", client+1, job.Clients, err)
 			}
 			conns = append(conns, c)
-			pipes = append(pipes, newPipe(t, routeSources[r.route(client)]))
+			pipes = append(pipes, newPipe(t, r.sources(sources(l, client))[r.route(client)]))
 		}
 		eventLoop, err := newLoop(conns, pipes)
 		if err != nil {
@@ -199,11 +202,9 @@ func (d Builtin) prefill(
 	ctx context.Context, job Job, fill workload.Prefill, r *routes, count uint64, numbers workload.Source,
 ) (Outcome, error) {
 	template := workload.Compile(fill.Request, int(min(prefillPipeline, count)))
-	s, err := d.open(ctx, job, template, r, func(int) *workload.Sources {
-		sources := job.Shape.Sources(0, 1)
-		sources[fill.Over] = numbers
-		return sources
-	})
+	sources := job.Shape.Sources(0, 1)
+	sources[fill.Over] = numbers
+	s, err := d.open(ctx, job, template, r, func(_, _ int) *workload.Sources { return sources })
 	if err != nil {
 		return Outcome{}, err
 	}

@@ -17,7 +17,7 @@ import (
 // received.
 type pipe struct {
 	template *workload.Template
-	sources  *workload.Sources // shared by the pipes of one loop
+	sources  *workload.Sources // the pipes of one loop share the random sources
 	buf      []byte            // this connection's copy of the template
 	unsent   []byte            // the part of buf that has not been written yet
 	counter  reply.Counter

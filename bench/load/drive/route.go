@@ -99,7 +99,7 @@ func (r *routes) route(client int) int {
 
 func (r *routes) endpoint(client int) target.Endpoint { return r.endpoints[r.route(client)] }
 
-// sources returns one loop's number sources, indexed by endpoint. All of them draw from base.
+// sources returns a client's number sources, indexed by endpoint. All of them draw from base.
 func (r *routes) sources(base *workload.Sources) []*workload.Sources {
 	all := make([]*workload.Sources, len(r.endpoints))
 	for i := range all {

@@ -48,8 +48,9 @@ func (r *steadyRun) newClient(index int) *steadyClient {
 	c := &steadyClient{
 		load: r, index: index, job: n,
 		template: workload.Compile(job.Workload.Request, r.Jobs[0].Pipeline),
-		base:     job.Shape.Sources(job.Skew, uint64(index)+1),
-		readBuf:  make([]byte, steadyBuffer),
+		base: job.Shape.Sources(job.Skew, uint64(index)+1).
+			ForClient(index, r.Jobs[0].Clients, job.Shape.Collections),
+		readBuf: make([]byte, steadyBuffer),
 	}
 	c.buf = bytes.Clone(c.template.Bytes)
 	if r.Rate > 0 {

@@ -17,6 +17,8 @@ const (
 	TagSpace                     // one of Shape's hash tags, drawn once per request
 	SameSpace                    // one of the collections; drawn once and reused throughout the request
 	OnceSpace                    // has one value and no placeholder; used to run a prefill only once
+	SeriesSpace                  // the next of the collections that belong to the client; see Sources.ForClient
+	TimeSpace                    // the next timestamp for the preceding number of SeriesSpace
 	numSpaces
 )
 
@@ -28,6 +30,8 @@ const (
 	MemberPlaceholder     = "__rand_mem__"
 	TagPlaceholder        = "__rand_tag__"
 	SamePlaceholder       = "__rand_one__"
+	SeriesPlaceholder     = "__rand_ser__"
+	TimePlaceholder       = "__rand_now__"
 
 	// DigitCount is the length of every placeholder and of the number that replaces it.
 	DigitCount = len(KeyPlaceholder)
@@ -102,6 +106,10 @@ func spaceOf(s string) (Space, bool) {
 		return TagSpace, true
 	case strings.HasPrefix(s, SamePlaceholder):
 		return SameSpace, true
+	case strings.HasPrefix(s, SeriesPlaceholder):
+		return SeriesSpace, true
+	case strings.HasPrefix(s, TimePlaceholder):
+		return TimeSpace, true
 	}
 	return 0, false
 }

@@ -41,14 +41,14 @@ func (s Shape) Value() string {
 // Sources returns new random sources for one event loop. Each loop must pass a different stream, which selects an
 // independent random sequence.
 func (s Shape) Sources(skew float64, stream uint64) *Sources {
-	return &Sources{
+	return Sources{
 		KeySpace:        NewSource(s.Keys, skew, s.Seed, stream*uint64(numSpaces)),
 		CollectionSpace: NewSource(s.Collections, skew, s.Seed, stream*uint64(numSpaces)+1),
 		MemberSpace:     NewSource(memberRange, 0, s.Seed, stream*uint64(numSpaces)+2),
 		TagSpace:        NewSource(s.tags(), skew, s.Seed, stream*uint64(numSpaces)+3),
 		SameSpace:       NewSource(s.Collections, skew, s.Seed, stream*uint64(numSpaces)+4),
 		OnceSpace:       NewSequence(1),
-	}
+	}.ForClient(0, 1, s.Collections)
 }
 
 // SpaceSize returns the number of values in a space for this shape.
@@ -56,7 +56,7 @@ func (s Shape) SpaceSize(space Space) uint64 {
 	switch space {
 	case KeySpace:
 		return s.Keys
-	case CollectionSpace, SameSpace:
+	case CollectionSpace, SameSpace, SeriesSpace:
 		return s.Collections
 	case TagSpace:
 		return s.tags()
@@ -116,6 +116,9 @@ func CommandNames() []string { return namesOf(commandWorkloads(Shape{Keys: 1, Co
 // ScriptNames returns the names of the workloads that run Lua scripts.
 func ScriptNames() []string { return namesOf(scriptWorkloads(Shape{Keys: 1, Collections: 1})) }
 
+// TimeSeriesNames returns the names of the workloads for time series.
+func TimeSeriesNames() []string { return namesOf(timeSeriesWorkloads()) }
+
 func namesOf(all []Workload) []string {
 	names := make([]string, len(all))
 	for i, w := range all {
@@ -128,13 +131,14 @@ func namesOf(all []Workload) []string {
 func ByName(name string, shape Shape) (Workload, error) {
 	upper := strings.ToUpper(name)
 	for _, w := range slices.Concat(suite(shape), typeWorkloads(shape, slices.Contains(TypeNames(), upper)),
-		commandWorkloads(shape, slices.Contains(CommandNames(), upper)), scriptWorkloads(shape)) {
+		commandWorkloads(shape, slices.Contains(CommandNames(), upper)), scriptWorkloads(shape),
+		timeSeriesWorkloads()) {
 		if strings.EqualFold(w.Name, name) {
 			return w, nil
 		}
 	}
 	return Workload{}, fmt.Errorf("unknown workload %q; available workloads: %s",
-		name, strings.Join(slices.Concat(Names(), TypeNames(), CommandNames(), ScriptNames()), ", "))
+		name, strings.Join(slices.Concat(Names(), TypeNames(), CommandNames(), ScriptNames(), TimeSeriesNames()), ", "))
 }
 
 // WithTags returns the form of the workload in which all keys of a request are in one slot. Single-key workloads are

@@ -226,7 +226,7 @@ func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads,
 		fmt.Sprintf("`names` of the workloads to run: all (GET to EVAL), types (HGET to BITOP), "+
 			"commands (RPOPLPUSH to BITOP-LARGE), scripts (LIMITER to SMALL-TABLES), "+
-			"hot (HOT-INCR to HOT-BLMOVE), or any of %s",
+			"timeseries (TS.ADD to TS.MGET), hot (HOT-INCR to HOT-BLMOVE), or any of %s",
 			strings.Join(load.Workloads(), ", ")))
 	f.StringArrayVar(&cfg.Commands, "command", cfg.Commands, fmt.Sprintf(
 		"benchmark a custom `command` instead, such as 'GETRANGE key:%s 0 9', where the placeholder is a random key "+
