@@ -76,6 +76,7 @@ var purePackages = []string{
 	"shard/types/str",
 	"shard/types/stream",
 	"shard/types/tdigest",
+	"shard/types/timeseries",
 	"shard/types/topk",
 	"shard/types/vectorset",
 	"shard/types/zset",

@@ -44,6 +44,7 @@ var expensiveCommands = map[string][]string{
 	"CMSk-TYPE": {"CMS.INITBYDIM K 10 1000", "CMS.INCRBY K x100 # 1", "CMS.QUERY K x100 #"},
 	"TopK-TYPE": {"TOPK.RESERVE K 10 10 1000 0.9", "TOPK.ADD K x100 #", "TOPK.COUNT K x100 #"},
 	"TDIS-TYPE": {"TDIGEST.CREATE K COMPRESSION 1000", "TDIGEST.ADD K x16000 #"},
+	"TSDB-TYPE": {"x27000 TS.ADD K # 1 CHUNK_SIZE 48 UNCOMPRESSED", "~TSINFO K DEBUG"},
 }
 
 // expandCommands returns the commands that a line of expensiveCommands stands for.

@@ -23,6 +23,7 @@ func Commands() []saga.Command {
 		sortCommands,
 		streamCommands,
 		stringCommands,
+		timeSeriesCommands,
 		listCommands,
 		zsetCommands,
 	)

@@ -15,20 +15,19 @@ type ModuleSpec struct {
 
 // The modules.
 var (
-	VectorSetModule = &ModuleSpec{Name: "vectorset", Version: 1, UpperCase: true}
-	JSONModule      = &ModuleSpec{Name: "ReJSON", Version: 80800}
-	BloomModule     = &ModuleSpec{Name: "bf", Version: 80800}
+	VectorSetModule  = &ModuleSpec{Name: "vectorset", Version: 1, UpperCase: true}
+	JSONModule       = &ModuleSpec{Name: "ReJSON", Version: 80800}
+	BloomModule      = &ModuleSpec{Name: "bf", Version: 80800}
+	TimeSeriesModule = &ModuleSpec{Name: "timeseries", Version: 80800}
 )
 
 // Modules returns all modules.
 func Modules() []*ModuleSpec { return []*ModuleSpec{VectorSetModule, JSONModule, BloomModule} }
 
 // missingModules maps the command prefixes of the other modules that ship with Redis 8 to what those provide.
-var missingModules = map[string]string{
-	"ft": "search", "_ft": "search", "search": "search", "timeseries": "time series", "ts": "time series",
-}
+var missingModules = map[string]string{"ft": "search", "_ft": "search", "search": "search"}
 
-// MissingModule returns the feature, such as "time series", to which a command belongs if it is in one of the
+// MissingModule returns the feature, such as "search", to which a command belongs if it is in one of the
 // modules that ship with Redis 8 and that Troupe lacks. Otherwise it returns "". The name is case-insensitive.
 func MissingModule(name []byte) string {
 	prefix, _, dotted := bytes.Cut(name[:min(len(name), maxName)], []byte{'.'})

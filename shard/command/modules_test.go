@@ -11,8 +11,8 @@ func TestUnknownCommandNamesMissingModule(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
-		"TS.ADD k": "ERR unknown command 'TS.ADD', with args beginning with: 'k' " +
-			"(Troupe does not support time series, and cannot load modules)",
+		"FT.INFO k": "ERR unknown command 'FT.INFO', with args beginning with: 'k' " +
+			"(Troupe does not support search, and cannot load modules)",
 		"ft._list":  "ERR unknown command 'ft._list' (Troupe does not support search, and cannot load modules)",
 		"TS":        "ERR unknown command 'TS'",
 		"other.set": "ERR unknown command 'other.set'",

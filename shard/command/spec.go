@@ -287,4 +287,5 @@ const (
 	CatCMS
 	CatTopK
 	CatTDigest
+	CatTimeSeries
 )

@@ -26,9 +26,10 @@ type Config struct {
 	TrackedKeys           int64
 	keyspace.AccessPolicy // maxmemory-policy, lfu-log-factor, lfu-decay-time
 	Eviction
-	LazyFree LazyFree
-	Bloom    BloomConfig
-	Cuckoo   CuckooConfig
+	LazyFree   LazyFree
+	Bloom      BloomConfig
+	Cuckoo     CuckooConfig
+	TimeSeries TimeSeriesConfig
 	// NestedScansKeepExpired makes SCAN and RANDOMKEY skip expired keys without removing them when they run in a
 	// transaction or script. It is the opposite of lazyexpire-nested-arbitrary-keys.
 	NestedScansKeepExpired bool
@@ -51,6 +52,15 @@ type CuckooConfig struct {
 	Iterations int64 // cf-max-iterations
 	Expansion  int64 // cf-expansion-factor
 	MaxTables  int64 // cf-max-expansions
+}
+
+// TimeSeriesConfig holds the options of a time series whose command does not give any.
+type TimeSeriesConfig struct {
+	Retention       int64   // ts-retention-policy, milliseconds
+	ChunkSize       int64   // ts-chunk-size-bytes
+	DuplicatePolicy string  // ts-duplicate-policy
+	IgnoreTime      int64   // ts-ignore-max-time-diff, milliseconds
+	IgnoreValue     float64 // ts-ignore-max-val-diff
 }
 
 // LazyFree selects the deletions that are sent to downstream servers as UNLINK instead of DEL.
@@ -93,6 +103,7 @@ func DefaultConfig() *Config {
 		Eviction:     Eviction{Samples: 5, Tenacity: 10},
 		Bloom:        BloomConfig{ErrorRate: 0.01, Capacity: 100, Expansion: 2},
 		Cuckoo:       CuckooConfig{Capacity: 1024, BucketSize: 2, Iterations: 20, Expansion: 1, MaxTables: 32},
+		TimeSeries:   TimeSeriesConfig{ChunkSize: 4096, DuplicatePolicy: "block"},
 	}
 }
 

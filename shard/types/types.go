@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/str"
 	"github.com/troupedb/troupe/shard/types/stream"
 	"github.com/troupedb/troupe/shard/types/tdigest"
+	"github.com/troupedb/troupe/shard/types/timeseries"
 	"github.com/troupedb/troupe/shard/types/topk"
 	"github.com/troupedb/troupe/shard/types/vectorset"
 	"github.com/troupedb/troupe/shard/types/zset"
@@ -39,6 +40,7 @@ var byKind = [keyspace.MaxKinds]*datatype.Descriptor{
 	cms.Kind:           &cms.Type,
 	topk.Kind:          &topk.Type,
 	tdigest.Kind:       &tdigest.Type,
+	timeseries.Kind:    &timeseries.Type,
 }
 
 // Of returns the type of the values of the given kind, or nil if there is none.

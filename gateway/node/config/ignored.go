@@ -37,6 +37,10 @@ var ignoredParameters = slices.Concat(
 		{name: "crash-memcheck-enabled", kind: boolean{}, defaultValue: "yes"},
 		{name: "ignore-warnings", kind: plainText{}},
 	}),
+	unsupported("it applies only to the messages between RedisTimeSeries modules in a Redis Cluster", []parameter{
+		{name: "ts-num-threads", kind: integer{min: 1, max: 16}, defaultValue: "3"},
+		{name: "ts-libmr-protocol", kind: plainText{}, defaultValue: "INTERNAL", immutable: true},
+	}),
 	unsupported("it applies only to Redis's test suite", []parameter{
 		{name: "key-load-delay", kind: anyInt, defaultValue: "0", hidden: true},
 		{name: "rdb-key-save-delay", kind: anyInt, defaultValue: "0", hidden: true},

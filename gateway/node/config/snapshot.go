@@ -145,6 +145,7 @@ func (s *Store) engine() *engine.Config {
 		Notify:             engine.Class(s.number("notify-keyspace-events")),
 		Bloom:              s.bloom(),
 		Cuckoo:             s.cuckoo(),
+		TimeSeries:         s.timeSeries(),
 		LazyFree: engine.LazyFree{
 			Expire: s.number("lazyfree-lazy-expire") != 0, Eviction: s.number("lazyfree-lazy-eviction") != 0,
 			ServerDel: s.number("lazyfree-lazy-server-del") != 0,

@@ -72,6 +72,12 @@ func (c *Chunk) Resume(st *State, buf []byte) (offset int, tail []byte) {
 	return offset, tail
 }
 
+// Truncate keeps only the prefix with the given state.
+func (c *Chunk) Truncate(st State) {
+	offset, tail := c.Resume(&st, nil)
+	c.State, c.Data = st, append(c.Data[:offset], tail...)
+}
+
 // Append encodes a sample that is later than the last one. If the encoding so far ends within a byte, data must end
 // with that byte, which Append modifies.
 func (st *State) Append(data []byte, s Sample) []byte {

@@ -36,16 +36,18 @@ func TestRoundTrip(t *testing.T) {
 		samples := []Sample{{r.Int64N(3), 0}}
 		for i := range 1 + r.IntN(50) {
 			value := math.Float64bits(samples[i].Value) ^ r.Uint64()>>r.IntN(70)<<r.IntN(70)
-			samples = append(samples, Sample{samples[i].Time + 1 + r.Int64N(1<<r.IntN(50)), math.Float64frombits(value)})
+			time := samples[i].Time + 1 + r.Int64N(1<<r.IntN(50))
+			samples = append(samples, Sample{time, math.Float64frombits(value)})
 		}
 		samples = append(samples, Sample{math.MaxInt64, math.NaN()})
 		c, cut := chunkOf(samples...), 1+r.IntN(len(samples)-1)
-		if got := c.AppendSamples(nil, 0, math.MaxInt64); !c.Plausible() || !slices.EqualFunc(got, samples, sameBits) {
+		got := c.AppendSamples(nil, 0, math.MaxInt64)
+		if !c.Plausible(c.First.Time, len(c.Data)) || !slices.EqualFunc(got, samples, sameBits) {
 			t.Fatalf("got %v, want %v", got, samples)
 		}
-		st := c.Before(samples[cut].Time)
+		st, rest := c.Split(samples[cut].Time, nil)
 		offset, tail := c.Resume(&st, nil)
-		for _, s := range samples[cut:] {
+		for _, s := range rest {
 			tail = st.Append(tail, s)
 		}
 		if !bytes.Equal(tail, c.Data[offset:]) {

@@ -6,12 +6,12 @@ import (
 	"math/bits"
 )
 
-// Plausible reports in constant time whether the methods of a chunk from an untrusted source are safe to call. If the
-// data of a plausible chunk is corrupt, it appears to have other or fewer samples. Their timestamps still increase, and
-// lie between First and Last.
-func (c *Chunk) Plausible() bool {
-	return c.Count > 0 && c.Bits >= 0 && c.Count-1 <= c.Bits/2 && len(c.Data) == c.Bytes() &&
-		0 <= c.First.Time && c.First.Time <= c.Last.Time && int(c.Leading)+int(c.Trailing) <= 64
+// Plausible reports whether a state from an untrusted source suits a chunk with the given first timestamp and length of
+// data. The methods of that chunk are then safe to call. If its data is corrupt, it appears to have other or fewer
+// samples, whose timestamps still increase and lie between First and Last.
+func (st *State) Plausible(first int64, length int) bool {
+	return st.Count > 0 && st.Bits >= 0 && st.Count-1 <= st.Bits/2 && st.Bytes() == length &&
+		0 <= first && first <= st.Last.Time && int(st.Leading)+int(st.Trailing) <= 64
 }
 
 // Next advances st, which is the state of a prefix of the chunk, by one sample. It returns false and leaves st
@@ -60,15 +60,22 @@ func (c *Chunk) peek(pos uint) uint64 {
 	return binary.LittleEndian.Uint64(b)>>(pos%8) | uint64(b[8])<<1<<(63-pos%8)
 }
 
-// Before returns the state of the samples that are earlier than the given time, which must be after the first one.
-func (c *Chunk) Before(time int64) State {
-	if time > c.Last.Time {
-		return c.State
+// Split returns the state of the samples before the given time, which is zero if there are none, and appends the other
+// samples to dst.
+func (c *Chunk) Split(time int64, dst []Sample) (before State, rest []Sample) {
+	switch {
+	case time > c.Last.Time:
+		return c.State, dst
+	case time <= c.First.Time:
+		return State{}, c.AppendSamples(dst, time, math.MaxInt64)
 	}
-	st := NewChunk(c.First).State
-	for c.Next(&st, time-1) {
+	before = NewChunk(c.First).State
+	for c.Next(&before, time-1) {
 	}
-	return st
+	for st := before; c.Next(&st, math.MaxInt64); {
+		dst = append(dst, st.Last)
+	}
+	return before, dst
 }
 
 // AppendSamples appends the samples whose timestamps are in [from, to], in order.

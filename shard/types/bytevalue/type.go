@@ -32,9 +32,6 @@ type Type struct {
 	Write func(w *Writer, val []byte)
 }
 
-// rdbVersion is the first RDB version that has codec.TypeModule.
-const rdbVersion = 8
-
 // Descriptor returns the type's descriptor.
 func Descriptor(t *Type) datatype.Descriptor {
 	return datatype.Descriptor{
@@ -44,7 +41,9 @@ func Descriptor(t *Type) datatype.Descriptor {
 		Maker:          keyspace.Maker{Bytes: t.Valid},
 		PackedEncoding: datatype.Named("raw"),
 		RDB: codec.Codec{
-			Formats:   []codec.Format{{Type: codec.TypeModule, Module: t.Name, Version: rdbVersion, Read: t.readRDB}},
+			Formats: []codec.Format{
+				{Type: codec.TypeModule, Module: t.Name, Version: codec.FirstWithModules, Read: t.readRDB},
+			},
 			TypeOf:    codec.Always(codec.TypeModule),
 			Write:     t.writeRDB,
 			WriteMore: t.writeMoreRDB,

@@ -15,9 +15,6 @@ const (
 	textVersion = 3 // is written by Valkey, and by Redis up to 8.6
 	cborVersion = 4 // is written by Redis 8.8
 
-	// rdbVersion is the first RDB version that has codec.TypeModule.
-	rdbVersion = 8
-
 	// Text can have six times the size of its document, so it is written only up to maxTextBytes. CBOR has at most
 	// twice that size, so a document within maxDocumentBytes can always be read again.
 	maxTextBytes     = 128 << 20
@@ -25,9 +22,11 @@ const (
 )
 
 var rdbCodec = codec.Codec{
-	Formats: []codec.Format{{Type: codec.TypeModule, Module: typeName, Version: rdbVersion, Read: readRDB}},
-	TypeOf:  codec.Always(codec.TypeModule),
-	Write:   writeRDB,
+	Formats: []codec.Format{
+		{Type: codec.TypeModule, Module: typeName, Version: codec.FirstWithModules, Read: readRDB},
+	},
+	TypeOf: codec.Always(codec.TypeModule),
+	Write:  writeRDB,
 }
 
 func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {

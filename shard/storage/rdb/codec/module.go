@@ -9,6 +9,9 @@ import (
 // tagged items, and ModuleEnd.
 const TypeModule = 7
 
+// FirstWithModules is the first RDB version that has TypeModule.
+const FirstWithModules = 8
+
 // The tags that precede each item of a module's data.
 const (
 	ModuleEnd = iota

@@ -1,0 +1,157 @@
+package timeseries
+
+import (
+	"math"
+	"unsafe"
+
+	"github.com/troupedb/troupe/shard/data/gorilla"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
+)
+
+// rdbReader reads one series. It encodes the samples again, so it does not have to trust the state of a chunk.
+type rdbReader struct {
+	*codec.Decoder
+	settings
+	chunk     gorilla.Chunk // the samples that have not been put yet, if its count is not 0
+	previous  int64         // the timestamp of the latest sample, or -1
+	name, val []byte
+}
+
+func readRDB(d *codec.Decoder) {
+	if d.ModuleVersion != moduleVersion {
+		d.FailModuleVersion()
+		return
+	}
+	r := rdbReader{Decoder: d, previous: -1}
+	d.Open()
+	r.readSettings()
+	r.readLabels()
+	r.number("number of rules", 0)
+	for count := d.ModuleNumber(); count > 0 && d.Err() == nil; count-- {
+		if r.uncompressed {
+			r.readUncompressed()
+		} else {
+			r.readCompressed()
+		}
+		r.endChunk()
+	}
+	if d.Length() != codec.ModuleEnd {
+		d.Fail("unexpected items after a time series")
+	}
+}
+
+// number reads a number that must not exceed limit. After an error it returns 0.
+func (r *rdbReader) number(what string, limit int64) int64 {
+	n := r.ModuleNumber()
+	if n > uint64(limit) {
+		r.Fail("invalid %s %d in a time series", what, n)
+		return 0
+	}
+	return int64(n)
+}
+
+// skip reads n numbers that follow from the samples.
+func (r *rdbReader) skip(n int) {
+	for range n {
+		r.ModuleNumber()
+	}
+}
+
+// put stores a part that needs the given memory in addition to its value.
+func (r *rdbReader) put(name, val []byte, overhead int) {
+	if r.Charge(len(val), len(val)+overhead) {
+		r.Put(name, val)
+	}
+}
+
+func (r *rdbReader) readSettings() {
+	r.ModuleText() // the key
+	r.retention = r.number("retention", math.MaxInt64)
+	// Early releases of the module accepted any size.
+	r.chunkSize = int32(min(max(r.ModuleNumber(), MinChunkSize), MaxChunkSize))
+	r.uncompressed = r.ModuleNumber()&rdbUncompressed != 0
+	r.skip(1)
+	r.ModuleDouble() // the last value
+	r.skip(1)
+	r.duplicates = duplicatePolicy(r.number("duplicate policy", int64(keepSum)))
+	r.number("number of sources", 0)
+	r.ignoreTime, r.ignoreValue = int64(r.ModuleNumber()), r.ModuleDouble()
+	if !r.valid() {
+		r.Fail("a time series has invalid options")
+	}
+	r.put(settingsName, r.settings.append(nil), int(unsafe.Sizeof(Series{})))
+}
+
+func (r *rdbReader) readLabels() {
+	var labels []Label
+	size := 0
+	for count := r.number("number of labels", maxLabels); count > 0 && r.Err() == nil; count-- {
+		name := string(r.ModuleText())
+		labels = append(labels, Label{name, string(r.ModuleText())})
+		size += labelsBytes(labels[len(labels)-1:])
+		if size > maxLabelsBytes {
+			r.Fail("the labels of a time series exceed %d bytes", maxLabelsBytes)
+		}
+	}
+	if len(labels) > 0 {
+		r.put(labelsName, appendLabels(nil, labels), size)
+	}
+}
+
+func (r *rdbReader) readUncompressed() {
+	r.skip(1)
+	count, size, in := r.ModuleNumber(), r.ModuleNumber(), fields(r.ModuleText())
+	if size != uint64(len(in)) || count > size/SampleBytes {
+		r.failChunk()
+	}
+	for ; count > 0 && r.Err() == nil; count-- {
+		r.add(in.sample())
+	}
+}
+
+func (r *rdbReader) readCompressed() {
+	size, count, bits := r.ModuleNumber(), r.ModuleNumber(), r.number("length of a chunk", math.MaxInt32)
+	in := gorilla.NewChunk(gorilla.Sample{Value: math.Float64frombits(r.ModuleNumber()), Time: int64(r.ModuleNumber())})
+	st := in.State
+	r.skip(5)
+	in.Bits, in.Last.Time, in.Data = int32(bits), math.MaxInt64, r.ModuleText()
+	if size != uint64(len(in.Data)) || in.Bytes() > len(in.Data) {
+		r.failChunk()
+	}
+	for more := true; count > 0 && r.Err() == nil; count-- {
+		if !more {
+			r.failChunk()
+		}
+		r.add(st.Last)
+		more = in.Next(&st, math.MaxInt64)
+	}
+}
+
+func (r *rdbReader) failChunk() { r.Fail("a time series has a corrupt chunk") }
+
+func (r *rdbReader) add(sample gorilla.Sample) {
+	if sample.Time <= r.previous {
+		r.Fail("the timestamps of a time series are negative or out of order")
+		return
+	}
+	r.previous = sample.Time
+	if before := r.chunk.State; before.Count > 0 {
+		r.chunk.Add(sample)
+		if r.sizeOf(&r.chunk.State) <= maxChunkBytes {
+			return
+		}
+		r.chunk.Truncate(before)
+		r.endChunk()
+	}
+	buf := r.chunk.Data[:0]
+	r.chunk = gorilla.NewChunk(sample)
+	r.chunk.Data = buf
+}
+
+func (r *rdbReader) endChunk() {
+	if r.chunk.Count > 0 {
+		r.name, r.val = appendPartName(r.name[:0], chunkPart, r.chunk.First.Time), appendChunk(r.val[:0], &r.chunk)
+		r.put(r.name, r.val, chunkOverhead)
+		r.chunk.Count = 0
+	}
+}
