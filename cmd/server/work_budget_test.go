@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/types"
+	"github.com/troupedb/troupe/shard/types/timeseries"
 )
 
 // expensiveCommands has, for each data type, a command that builds a value and commands that are too slow for an event
@@ -44,7 +46,16 @@ var expensiveCommands = map[string][]string{
 	"CMSk-TYPE": {"CMS.INITBYDIM K 10 1000", "CMS.INCRBY K x100 # 1", "CMS.QUERY K x100 #"},
 	"TopK-TYPE": {"TOPK.RESERVE K 10 10 1000 0.9", "TOPK.ADD K x100 #", "TOPK.COUNT K x100 #"},
 	"TDIS-TYPE": {"TDIGEST.CREATE K COMPRESSION 1000", "TDIGEST.ADD K x16000 #"},
-	"TSDB-TYPE": {"x27000 TS.ADD K # 1 CHUNK_SIZE 48 UNCOMPRESSED", "~TSINFO K DEBUG"},
+	"TSDB-TYPE": {
+		"x27000 TS.ADD K # nan CHUNK_SIZE 48 UNCOMPRESSED", "~TSINFO K DEBUG",
+		rangeStep("0 0 AGGREGATION twa 1 EMPTY", 0), rangeStep("0 0 AGGREGATION twa 1", timeseries.Reverse),
+	},
+}
+
+// rangeStep returns the first step of TS.RANGE or TS.REVRANGE, with its binary arguments in quotes.
+func rangeStep(args string, flags timeseries.RangeFlags) string {
+	query, _ := timeseries.ParseRange("ts.range", bytes.Fields([]byte(args)))
+	return fmt.Sprintf(`~TSRANGE K %+q "" ""`, query.AppendRequest(nil, flags, 1))
 }
 
 // expandCommands returns the commands that a line of expensiveCommands stands for.
@@ -103,6 +114,9 @@ func startBudgetCluster(t *testing.T, observe func()) *budgetCluster {
 		words, start := strings.Fields(string(c.Args[2])), len(c.Out.Buf)
 		c.Args, c.Name = nil, strings.ToLower(words[0])
 		for _, word := range words {
+			if text, err := strconv.Unquote(word); err == nil {
+				word = text
+			}
 			c.Args = append(c.Args, []byte(word))
 		}
 		handlers[words[0]](c)

@@ -3,6 +3,7 @@ package programs
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/types/timeseries"
 )
 
 var timeSeriesCommands = []saga.Command{
@@ -11,6 +12,8 @@ var timeSeriesCommands = []saga.Command{
 	tsWriteCommand(&tsDelSpec, tsWrite("~tsdel")),
 	tsWriteCommand(&tsIncrBySpec, tsWrite("~tsincrby")),
 	tsWriteCommand(&tsMAddSpec, tsMAdd),
+	tsRangeCommand(&tsRangeSpec, 0),
+	tsRangeCommand(&tsRevRangeSpec, timeseries.Reverse),
 	{Spec: &tsGetSpec, Run: tsGet, Dynamic: true, LoopSafe: true, SharesLocks: alwaysShared,
 		DeclaresKeys: func(args [][]byte) bool { return len(args) == 2 }},
 	{Spec: &tsInfoSpec, Run: tsInfo, Dynamic: true, LoopSafe: true, SharesLocks: alwaysShared},

@@ -123,14 +123,14 @@ func (a *Accumulator) Result() float64 {
 }
 
 func (a *Accumulator) variance() float64 {
-	if a.Count == 1 {
-		return 0
-	}
 	n := float64(a.Count)
 	mean := a.Value / n
 	variance := (a.Squares - 2*a.Value*a.Value/n + float64(mean*mean*n)) / n
-	if a.Func == VarS || a.Func == StdS {
-		return variance * n / (n - 1)
+	switch {
+	case a.Func == VarP, a.Func == StdP:
+		return variance
+	case a.Count == 1:
+		return 0
 	}
-	return variance
+	return variance * n / (n - 1)
 }

@@ -42,6 +42,7 @@ var Commands = []engine.Command{
 	{Spec: &stepIncrBySpec, Run: stepIncrBy},
 	{Spec: &stepInfoSpec, Run: stepInfo},
 	{Spec: &stepMAddSpec, Run: stepMAdd},
+	{Spec: &stepRangeSpec, Run: stepRange},
 }
 
 // step returns the spec of a step whose key is its first argument.
