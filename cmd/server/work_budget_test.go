@@ -47,7 +47,7 @@ var expensiveCommands = map[string][]string{
 	"TopK-TYPE": {"TOPK.RESERVE K 10 10 1000 0.9", "TOPK.ADD K x100 #", "TOPK.COUNT K x100 #"},
 	"TDIS-TYPE": {"TDIGEST.CREATE K COMPRESSION 1000", "TDIGEST.ADD K x16000 #"},
 	"TSDB-TYPE": {
-		"x27000 TS.ADD K # nan CHUNK_SIZE 48 UNCOMPRESSED", "~TSINFO K DEBUG",
+		"x27000 TS.ADD K # nan CHUNK_SIZE 48 UNCOMPRESSED", "~TSINFO K 1 DEBUG",
 		rangeStep("0 0 AGGREGATION twa 1 EMPTY", 0), rangeStep("0 0 AGGREGATION twa 1", timeseries.Reverse),
 	},
 }

@@ -201,7 +201,7 @@ func renameKey(t *saga.Tx, nx bool) {
 			t.Out.Error(reply.Error(v.Bulk))
 			return
 		}
-		if v.Int != generic.RenameInChunks {
+		if v.Int != generic.RenameByCopy {
 			writeReply(v.Int == 1)
 			return
 		}
@@ -215,17 +215,19 @@ func renameKey(t *saga.Tx, nx bool) {
 		writeReply(false)
 		return
 	}
+	after := value.stepsAfterRename(t, src, dst)
 	if value.image == nil {
 		value.copyLarge(t, src, t.DB, dst, "rename_to", func() {
 			runTransient(t, "~drop", nil, src, []byte("rename_from"))
 		})
+		doIfAny(t, after)
 		writeReply(true)
 		return
 	}
-	t.DoAtPrepare([]saga.Step{
+	t.DoAtPrepare(append([]saga.Step{
 		{Cmd: t.Find("~drop"), Args: [][]byte{nil, src, []byte("rename_from")}, Key: 1},
 		{Cmd: t.Find("~put"), Args: [][]byte{nil, dst, value.image, []byte("rename_to")}, Key: 1},
-	})
+	}, after...))
 	writeReply(true)
 }
 
@@ -384,19 +386,20 @@ func copyKey(t *saga.Tx) {
 		t.Out.Int(0)
 		return
 	}
+	steps := value.stepsAfterCopy(t, src, dst)
 	if value.image == nil {
 		value.copyLarge(t, src, db, dst, "copy_to", nil)
-		t.Out.Int(1)
-		return
+	} else {
+		put := t.Steps(1)
+		put[0] = saga.Step{Cmd: t.Find("~put"), Args: t.StepArgs(nil, dst, value.image, copyToEvent), Key: 1}
+		steps = append(put, steps...)
 	}
-	put := t.Steps(1)
-	put[0] = saga.Step{Cmd: t.Find("~put"), Args: t.StepArgs(nil, dst, value.image, copyToEvent), Key: 1}
 	if selected := t.DB; db != selected {
 		t.DB = db
-		t.Do(put) // DoAtPrepare would run the step after t.DB has been restored
+		doIfAny(t, steps) // DoAtPrepare would run them after t.DB has been restored
 		t.DB = selected
-	} else {
-		t.DoAtPrepare(put)
+	} else if len(steps) > 0 {
+		t.DoAtPrepare(steps)
 	}
 	t.Out.Int(1)
 }

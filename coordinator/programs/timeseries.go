@@ -9,16 +9,19 @@ import (
 var timeSeriesCommands = []saga.Command{
 	tsWriteCommand(&tsAddSpec, tsWrite("~tsadd")),
 	tsWriteCommand(&tsDecrBySpec, tsWrite("~tsdecrby")),
-	tsWriteCommand(&tsDelSpec, tsWrite("~tsdel")),
+	tsWriteCommand(&tsDelSpec, tsDel),
 	tsWriteCommand(&tsIncrBySpec, tsWrite("~tsincrby")),
 	tsWriteCommand(&tsMAddSpec, tsMAdd),
 	tsRangeCommand(&tsRangeSpec, 0),
 	tsRangeCommand(&tsRevRangeSpec, timeseries.Reverse),
+	{Spec: &tsCreateRuleSpec, Run: tsCreateRule, Dynamic: true, LoopSafe: true},
+	{Spec: &tsDeleteRuleSpec, Run: tsDeleteRule},
 	{Spec: &tsGetSpec, Run: tsGet, Dynamic: true, LoopSafe: true, SharesLocks: alwaysShared,
 		DeclaresKeys: func(args [][]byte) bool { return len(args) == 2 }},
 	{Spec: &tsInfoSpec, Run: tsInfo, Dynamic: true, LoopSafe: true, SharesLocks: alwaysShared},
 }
 
+// tsWriteCommand declares a write that may reach the destinations of rules.
 func tsWriteCommand(spec *command.Spec, run saga.Program) saga.Command {
-	return saga.Command{Spec: spec, Run: run, Dynamic: true, LoopSafe: true}
+	return saga.Command{Spec: spec, Run: run, Dynamic: true, LoopSafe: true, Pipelined: true}
 }

@@ -44,7 +44,3 @@ func tsGet(t *saga.Tx) {
 	}
 	t.DoLast(saga.Step{Cmd: t.Find("~tsget"), Args: t.StepArgs(nil, key, latest), Key: 1})
 }
-
-// latestSamples returns the argument <latest> for the steps that read the given keys. It is empty for a key that is not
-// the destination of a rule with an open bucket.
-func latestSamples(_ *saga.Tx, keys ...[]byte) [][]byte { return make([][]byte, len(keys)) }

@@ -30,5 +30,7 @@ func tsInfo(t *saga.Tx) {
 		t.Out.Error(reply.WrongArity(t.Cmd.Name))
 		return
 	}
-	t.DoAndReply([]saga.Step{{Cmd: t.Find("~tsinfo"), Args: t.Args, Key: 1}})
+	links, _ := readLinks(t, t.Args[1]) // The last step reports the same error.
+	args := append([][]byte{nil, t.Args[1], links.isValid}, t.Args[2:]...)
+	t.DoLast(saga.Step{Cmd: t.Find("~tsinfo"), Args: args, Key: 1})
 }

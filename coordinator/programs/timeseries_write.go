@@ -1,6 +1,8 @@
 package programs
 
 import (
+	"bytes"
+
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -87,12 +89,24 @@ var tsDelSpec = command.Spec{
 	},
 }
 
+func tsDel(t *saga.Tx) {
+	steps := []saga.Step{{Cmd: t.Find("~tsdel"), Args: t.Args, Key: 1}}
+	t.Do(steps)
+	if v, _ := reply.Parse(steps[0].Reply); reply.Error(v.Bulk) == timeseries.ErrBeyondRetention {
+		links, _ := readLinks(t, t.Args[1])
+		links.removeVoid(t)
+		t.Do(steps)
+	}
+	finishWrites(t, steps)
+}
+
 // tsWrite returns the program for a write to one series, whose arguments are those of the given step.
 func tsWrite(step string) saga.Program {
 	return func(t *saga.Tx) {
 		steps := t.Steps(1)
 		steps[0].Cmd, steps[0].Args, steps[0].Key = t.Find(step), t.Args, 1
-		t.DoAndReply(steps)
+		t.Do(steps)
+		finishWrites(t, steps)
 	}
 }
 
@@ -130,5 +144,47 @@ func tsMAdd(t *saga.Tx) {
 		steps[i].Cmd, steps[i].Args, steps[i].Key = cmd, t.Args[3*i:][:4], 1
 	}
 	t.Out.Array(len(steps))
-	t.DoAndReply(steps)
+	t.Do(steps)
+	finishWrites(t, steps)
+}
+
+const errDestinationDenied reply.Error = "NOPERM TSDB: current user doesn't have write permission to the destination " +
+	"of a compaction rule" + reply.Undone
+
+// finishWrites passes on the replies of steps that have written to series, and applies the changes that follow them to
+// the destinations of rules.
+func finishWrites(t *saga.Tx, writes []saga.Step) {
+	var compactions []saga.Step
+	for i := range writes {
+		resp, source := writes[i].Reply, writes[i].Args[1]
+		changes := resp[bytes.IndexByte(resp, '\n')+1:]
+		t.Out.Raw(resp[:len(resp)-len(changes)])
+		if resp[0] == '-' {
+			t.Out.Errs++
+		}
+		for len(changes) > 0 {
+			var destination, change reply.Value
+			destination, changes = reply.Parse(changes)
+			change, changes = reply.Parse(changes)
+			compactions = append(compactions, tsStep(t, "~tscompact", destination.Bulk, source, change.Bulk))
+		}
+	}
+	if len(compactions) > 0 {
+		compact(t, compactions)
+	}
+}
+
+// compact runs ~tscompact steps, and removes the rules that turn out to be void.
+func compact(t *saga.Tx, steps []saga.Step) {
+	t.Do(steps)
+	var removals []saga.Step
+	for i := range steps {
+		switch destination, source := steps[i].Args[1], steps[i].Args[2]; {
+		case !hasLink(&steps[i]):
+			removals = append(removals, tsStep(t, "~tsunlink", source, timeseries.Destination.Arg(), destination))
+		case t.Call.User != nil && !t.Call.User.ScopeOf(t.Cmd).MayWrite(destination):
+			t.AbortAtLimit(errDestinationDenied)
+		}
+	}
+	doIfAny(t, removals)
 }

@@ -36,7 +36,8 @@ func (e *Env) EffectsOf(cmd *command.Info, args [][]byte) Effects {
 		}
 		return e.effectsOfScript(e.Scripts.Footprint(&req))
 	}
-	if cmd.Route != command.RouteSingle && cmd.Route != command.RouteSaga || !cmd.HasKeys() || e.isDynamic(cmd, args) {
+	if cmd.Route != command.RouteSingle && cmd.Route != command.RouteSaga || !cmd.HasKeys() ||
+		e.isDynamic(cmd, args) && !e.registry.commands[cmd.ID].Pipelined {
 		return Unbounded
 	}
 	return EffectsOfKeyCommand(cmd)

@@ -39,6 +39,9 @@ type Command struct {
 	// DeclaresKeys, if not nil, reports whether the key specs of a Dynamic command cover all keys for the given
 	// arguments.
 	DeclaresKeys func(args [][]byte) bool
+	// Pipelined means that a Dynamic command is ordered in a pipeline only by the keys among its arguments, instead of
+	// being a barrier.
+	Pipelined bool
 	// StartSlot is set for an all-shard command that visits shards one at a time instead of locking them all at once.
 	// It returns the first slot, or false if the arguments are invalid. Within a transaction or script, the command
 	// still locks all shards.

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/troupedb/troupe/shard/keyspace"
+import (
+	"github.com/troupedb/troupe/shard/data/aggregate"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
 
 // Config is an immutable snapshot of the settings that shards use. The fields correspond to parameters of CONFIG GET.
 type Config struct {
@@ -56,11 +59,20 @@ type CuckooConfig struct {
 
 // TimeSeriesConfig holds the options of a time series whose command does not give any.
 type TimeSeriesConfig struct {
-	Retention       int64   // ts-retention-policy, milliseconds
-	ChunkSize       int64   // ts-chunk-size-bytes
-	DuplicatePolicy string  // ts-duplicate-policy
-	IgnoreTime      int64   // ts-ignore-max-time-diff, milliseconds
-	IgnoreValue     float64 // ts-ignore-max-val-diff
+	Retention       int64        // ts-retention-policy, milliseconds
+	ChunkSize       int64        // ts-chunk-size-bytes
+	DuplicatePolicy string       // ts-duplicate-policy
+	IgnoreTime      int64        // ts-ignore-max-time-diff, milliseconds
+	IgnoreValue     float64      // ts-ignore-max-val-diff
+	Compactions     []Compaction // ts-compaction-policy
+	Uncompressed    bool         // ts-encoding, which applies only to the destinations of Compactions
+}
+
+// Compaction is a rule for each time series that is created by its first sample. Times are in milliseconds.
+type Compaction struct {
+	Func aggregate.Func
+	aggregate.Buckets
+	Retention int64 // of the destination
 }
 
 // LazyFree selects the deletions that are sent to downstream servers as UNLINK instead of DEL.

@@ -10,6 +10,12 @@ func (ks *Keyspace) AppendImage(dst []byte, r data.Ref) []byte {
 	return ks.appendContent(append(dst, ks.form(r)), r)
 }
 
+// ImageKind returns the kind of the value in an image.
+func ImageKind(image []byte) Kind {
+	a, _ := formOf(image[0])
+	return a.kind
+}
+
 // PutImage sets the key to the value in image, which it does not retain. It panics if the image is malformed, because
 // all images are produced by Troupe itself.
 func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64) {

@@ -3,7 +3,9 @@ package config
 import (
 	"math"
 	"strconv"
+	"strings"
 
+	"github.com/troupedb/troupe/shard/data/aggregate"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/types/timeseries"
@@ -21,10 +23,17 @@ var timeSeriesParameters = []parameter{
 		doc: "The default for the first argument of `IGNORE` in a new time series, in milliseconds."},
 	{name: "ts-ignore-max-val-diff", kind: valueDifference{}, defaultValue: "0.000000",
 		doc: "The default for the second argument of `IGNORE` in a new time series."},
+	{name: "ts-compaction-policy", kind: compactionPolicy{},
+		doc: "Rules such as `avg:1M:30d;max:1h:0` for each time series that is created by its first sample."},
+	{name: "ts-encoding", kind: namedEnum{"encoding", enum{"compressed", "uncompressed"}}, defaultValue: "compressed",
+		doc: "The encoding of the destinations that `ts-compaction-policy` creates."},
 }
 
 func (s *Store) timeSeries() engine.TimeSeriesConfig {
+	compactions, _ := parseCompactions(s.text("ts-compaction-policy"))
 	return engine.TimeSeriesConfig{
+		Compactions:     compactions,
+		Uncompressed:    s.text("ts-encoding") == "uncompressed",
 		Retention:       s.number("ts-retention-policy"),
 		ChunkSize:       s.number("ts-chunk-size-bytes"),
 		DuplicatePolicy: s.text("ts-duplicate-policy"),
@@ -72,4 +81,67 @@ func (valueDifference) parse(_ value, text string) (value, string) {
 		text = rounded
 	}
 	return value{text, int64(math.Float64bits(difference))}, ""
+}
+
+// compactionPolicy is the kind of ts-compaction-policy. Its rules are separated by semicolons, and have the form
+// function:duration:retention[:alignment].
+type compactionPolicy struct{}
+
+// maxCompactions limits the rules in the policy.
+const maxCompactions = 128
+
+func (compactionPolicy) parse(_ value, text string) (value, string) {
+	compactions, ok := parseCompactions(text)
+	if !ok {
+		return value{}, "Invalid compaction policy: " + text
+	}
+	rules := make([]string, len(compactions))
+	for i, c := range compactions {
+		rules[i] = strings.ToLower(c.Func.String()) + ":" + formatPeriod(c.Duration) + ":" + formatPeriod(c.Retention)
+		if c.Align != 0 {
+			rules[i] += ":" + formatPeriod(c.Align)
+		}
+	}
+	return value{text: strings.Join(rules, ";")}, ""
+}
+
+func parseCompactions(text string) (compactions []engine.Compaction, ok bool) {
+	for rule := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' }) {
+		var c engine.Compaction
+		periods := []*int64{&c.Duration, &c.Retention, &c.Align}
+		fields := strings.SplitN(rule, ":", 1+len(periods))
+		c.Func, ok = aggregate.Parse([]byte(fields[0]))
+		for i := 1; ok && i < len(fields); i++ {
+			*periods[i-1], ok = parsePeriod(fields[i])
+		}
+		if !ok || len(fields) < 3 || c.Duration == 0 || len(compactions) == maxCompactions {
+			return nil, false
+		}
+		compactions = append(compactions, c)
+	}
+	return compactions, true
+}
+
+// periodUnits holds the units of a period in a policy, the longest first.
+var periodUnits = []struct {
+	suffix string
+	millis int64
+}{{"d", 86_400_000}, {"h", 3_600_000}, {"M", 60_000}, {"s", 1000}, {"m", 1}}
+
+func parsePeriod(text string) (millis int64, ok bool) {
+	for _, unit := range periodUnits {
+		if digits, found := strings.CutSuffix(text, unit.suffix); found {
+			n, err := strconv.ParseInt(digits, 10, 64)
+			return n * unit.millis, err == nil && 0 <= n && n <= math.MaxInt64/unit.millis
+		}
+	}
+	return 0, text == "0"
+}
+
+func formatPeriod(millis int64) string {
+	units := periodUnits
+	for millis%units[0].millis != 0 {
+		units = units[1:]
+	}
+	return strconv.FormatInt(millis/units[0].millis, 10) + units[0].suffix
 }

@@ -107,7 +107,7 @@ func (s *Selector) check(info *command.Info, args [][]byte, keys []command.KeyPo
 		return DeniedCommand, 0
 	}
 	for _, k := range keys {
-		if !s.mayUseKey(args[k.Pos], requiredPermission(k.Access)) {
+		if !s.mayUseKey(args[k.Pos], keyPermission(info, k.Access)) {
 			return DeniedKey, k.Pos
 		}
 	}
@@ -201,4 +201,18 @@ var keyOptions = map[string]struct {
 	"georadiusbymember": {first: 5, keywords: []string{"store", "storedist"}},
 	"sort":              {first: 2, keywords: []string{"store"}, values: map[string]int{"by": 1, "get": 1, "limit": 2}},
 	"xreadgroup":        {first: 1, keywords: []string{"streams"}, values: map[string]int{"group": 2}},
+}
+
+// keyPermission returns the permission that a command needs for a key. The key specs of RedisTimeSeries mostly ask for
+// none, which would let a user delete samples that it may only read.
+func keyPermission(info *command.Info, access command.KeyAccess) permission {
+	if info.Module == command.TimeSeriesModule {
+		if info.Flags&command.Write != 0 {
+			access |= command.Update
+		}
+		if access&command.RO != 0 {
+			access |= command.Access
+		}
+	}
+	return requiredPermission(access)
 }

@@ -39,6 +39,11 @@ func (scope Scope) MayRead(key []byte) bool {
 	return slices.ContainsFunc(scope, func(s *Selector) bool { return s.mayUseKey(key, read) })
 }
 
+// MayWrite reports whether some selector allows writing key.
+func (scope Scope) MayWrite(key []byte) bool {
+	return slices.ContainsFunc(scope, func(s *Selector) bool { return s.mayUseKey(key, write) })
+}
+
 // MayUseChannel reports whether some selector allows the given channel or channel pattern.
 func (scope Scope) MayUseChannel(name []byte, pattern bool) bool {
 	return slices.ContainsFunc(scope, func(s *Selector) bool { return s.mayUseChannel(name, pattern) })

@@ -21,6 +21,8 @@ type Encoder struct {
 	Access, LFU bool
 	// Target is the server that will read the output. If it is Valkey, the caller must check Err.
 	Target codec.Target
+	// File is set if the output is a whole data set. Unlike a payload, it keeps the references between keys.
+	File bool
 
 	values  codec.Encoder
 	version int
@@ -51,7 +53,7 @@ func (e *Encoder) LargestBuffer() int { return e.values.LargestBuffer() }
 
 // codec returns the encoder for strings and values.
 func (e *Encoder) codec() *codec.Encoder {
-	e.values.NoCompression, e.values.Target = e.NoCompression, e.Target
+	e.values.NoCompression, e.values.Target, e.values.File = e.NoCompression, e.Target, e.File
 	return &e.values
 }
 

@@ -45,6 +45,9 @@ func writeImage(c *engine.Ctx, r data.Ref) {
 // ImageExpiry returns the expiry stored in an image's header.
 func ImageExpiry(image []byte) int64 { return int64(binary.LittleEndian.Uint64(image)) }
 
+// ImageKind returns the kind of the value in an image.
+func ImageKind(image []byte) keyspace.Kind { return keyspace.ImageKind(image[imageHeader:]) }
+
 // withinImageLimit reports whether ~image may return a key although it was given a limit.
 func withinImageLimit(c *engine.Ctx, r data.Ref) bool {
 	if dependsOnTime := types.Of(c.KS.Kind(r)).DependsOnTime; dependsOnTime != nil && dependsOnTime(c.KS, r) {

@@ -2,9 +2,11 @@ package generic
 
 import (
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/timeseries"
 )
 
 // The per-key steps of DEL, EXISTS and TOUCH. Each replies with 1 if the key existed and 0 otherwise.
@@ -46,9 +48,17 @@ func boolToInt(b bool) int64 {
 var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Nondeterministic,
 	command.RW|command.Access|command.Delete)
 
-// RenameInChunks is the reply of ~rename if it has done nothing, because it would log a large byte value in one record;
-// see keyspace.Recorder.Renamed.
-const RenameInChunks = -1
+// RenameByCopy is the reply of ~rename if it has done nothing, and the program must proceed as for two shards.
+const RenameByCopy = -1
+
+// needsCopy reports whether renaming the value in record r would log a large byte value in one record (see
+// keyspace.Recorder.Renamed), or break the rules of a time series.
+func needsCopy(c *engine.Ctx, r data.Ref, dst *keyspace.Key) bool {
+	if s, ok := c.KS.Object(r).(*timeseries.Series); ok {
+		return s.HasLinks()
+	}
+	return c.KS.Backlog.On() && dst.Slot != c.Key.Slot && c.KS.IsByteValue(r) && c.KS.MemBytes(r) > maxImageBytes
+}
 
 func stepRename(c *engine.Ctx) {
 	r := c.Find()
@@ -58,8 +68,8 @@ func stepRename(c *engine.Ctx) {
 	}
 	var dst keyspace.Key
 	c.KS.Key(&dst, int(c.Key.DB), c.Args[2])
-	if c.KS.Backlog.On() && dst.Slot != c.Key.Slot && c.KS.IsByteValue(r) && c.KS.MemBytes(r) > maxImageBytes {
-		c.Out.Int(RenameInChunks)
+	if needsCopy(c, r, &dst) {
+		c.Out.Int(RenameByCopy)
 		return
 	}
 	c.NotePriorValue(&dst)

@@ -62,9 +62,10 @@ func add(c *engine.Ctx, mayCreate bool) reply.Error {
 // addition is a sample that a client adds. Its methods write the reply, unless they return an error.
 type addition struct {
 	gorilla.Sample
-	policy duplicatePolicy
-	name   string // of the command and of its keyspace event
-	class  engine.Class
+	policy  duplicatePolicy
+	name    string // of the command and of its keyspace event
+	class   engine.Class
+	isFirst bool // The command has created the series.
 }
 
 // create creates a series with the given options, and adds the sample.
@@ -74,6 +75,10 @@ func (a *addition) create(c *engine.Ctx, o options) reply.Error {
 	if err != "" {
 		return err
 	}
+	if !d.fitsPolicy(&c.Cfg.TimeSeries) {
+		return errTooManyLabels
+	}
+	a.isFirst = true
 	return a.apply(c, d.store(c))
 }
 
@@ -82,6 +87,7 @@ func (a *addition) apply(c *engine.Ctx, s *Series) reply.Error {
 	if a.policy == followConfig {
 		a.policy = duplicatePolicyNamed(c.Cfg.TimeSeries.DuplicatePolicy)
 	}
+	appends := s.isAfterLast(a.Time)
 	switch {
 	case a.Time < s.retainedFrom():
 		return errTooOld
@@ -89,19 +95,32 @@ func (a *addition) apply(c *engine.Ctx, s *Series) reply.Error {
 		c.Notify(a.class, a.name)
 		c.Out.Int(s.last.Last.Time)
 		return ""
+	case !appends && !s.mayRecompute(c, a.Time):
+		return ""
 	}
-	stored := s.put(a.Sample, a.policy, buffersOf(c))
+	rules := compactor{s, c.Out, buffersOf(c)}
+	stored := s.put(a.Sample, a.policy, rules.buffers)
 	if !stored {
 		return errDuplicate
 	}
 	c.Changed(a.class, a.name)
 	c.Out.Int(a.Time)
+	if a.isFirst {
+		rules.applyPolicy(c.Key.Name, &c.Cfg.TimeSeries)
+	}
+	for _, r := range s.rules {
+		if appends {
+			rules.appended(r, a.Sample)
+		} else {
+			rules.changed(r, a.Time)
+		}
+	}
 	return ""
 }
 
 // ignores reports whether a sample is so close to the last one that the option IGNORE applies.
 func (s *Series) ignores(sample gorilla.Sample) bool {
 	last, ok := s.Last()
-	return ok && sample.Time >= last.Time && sample.Time-last.Time <= s.ignoreTime &&
+	return ok && s.source == nil && sample.Time >= last.Time && sample.Time-last.Time <= s.ignoreTime &&
 		math.Abs(sample.Value-last.Value) <= s.ignoreValue
 }

@@ -1,12 +1,19 @@
 package timeseries
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // ~tsdel has the arguments and the reply of TS.DEL.
 var stepDelSpec = step(858, "~tsdel", 4, command.Write)
+
+// ErrBeyondRetention is the reply of ~tsdel if a rule, which may be void, would need samples that retention hides.
+const ErrBeyondRetention reply.Error = "ERR TSDB: When a series has compactions, deleting samples or compaction " +
+	"buckets beyond the series retention period is not possible"
 
 func stepDel(c *engine.Ctx) {
 	from, to, err := parseBounds(c.Args[2], c.Args[3])
@@ -15,11 +22,35 @@ func stepDel(c *engine.Ctx) {
 		return
 	}
 	s, ok := find(c)
-	if !ok || exceedsBudget(c, s.Work(from, to, maxEstimate)) {
+	switch {
+	case !ok:
+	case slices.ContainsFunc(s.rules, func(r *rule) bool { return r.Start(from) < s.retainedFrom() }):
+		c.Out.Error(ErrBeyondRetention)
+	case !exceedsBudget(c, s.Work(from, to, maxEstimate)):
+		deleteSamples(c, s, from, to)
+	}
+}
+
+func deleteSamples(c *engine.Ctx, s *Series, from, to int64) {
+	rules := compactor{s, c.Out, buffersOf(c)}
+	defer rules.buffers.trim()
+	last, _ := s.Last()
+	edges := []int64{from, to}
+	if to >= last.Time {
+		newLast, _ := s.firstIn(0, from-1, true, rules.buffers)
+		edges = []int64{newLast.Time}
+	}
+	if !s.mayRecompute(c, edges...) {
 		return
 	}
-	c.Out.Int(s.deleteRange(from, to, buffersOf(c)))
+	deleted := s.deleteRange(from, to, rules.buffers)
 	c.Changed(engine.NotifyModule, "ts.del")
+	c.Out.Int(deleted)
+	if deleted > 0 {
+		for _, r := range s.rules {
+			rules.deleted(r, from, to, last.Time)
+		}
+	}
 }
 
 // samplesPerElement is the number of samples that can be decoded in the time that it takes to read one element of a

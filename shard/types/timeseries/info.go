@@ -1,6 +1,7 @@
 package timeseries
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/troupedb/troupe/shard/command"
@@ -9,8 +10,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// ~tsinfo <key> [DEBUG] has the reply of TS.INFO.
-var stepInfoSpec = step(860, "~tsinfo", -2, command.ReadOnly|command.Nondeterministic)
+// ~tsinfo <key> <valid> [DEBUG] has the reply of TS.INFO. valid has one byte for each link in the reply of ~tslinks,
+// which is 0 if that rule is void.
+var stepInfoSpec = step(860, "~tsinfo", -3, command.ReadOnly|command.Nondeterministic)
 
 // The numbers of fields in the reply, of those that DEBUG adds, and of those for each chunk.
 const infoFields, debugFields, chunkFields = 14, 2, 5
@@ -21,7 +23,7 @@ func stepInfo(c *engine.Ctx) {
 		return
 	}
 	count, work := infoFields, s.Work(0, s.retainedFrom(), maxEstimate)
-	_, debug := options(c.Args[2:]).after("DEBUG")
+	_, debug := options(c.Args[3:]).after("DEBUG")
 	if debug {
 		count, work = count+debugFields, work+s.chunks.Len()*chunkFields*2*samplesPerElement
 	}
@@ -40,8 +42,7 @@ func stepInfo(c *engine.Ctx) {
 	w.field("chunkCount").Int(int64(max(1, s.chunks.Len())))
 	w.writeSettings(&s.settings)
 	WriteLabels(w.field("labels"), s.labels)
-	w.field("sourceKey").Null()
-	w.field("rules").Map(0)
+	w.writeLinks(s, c.Args[2])
 	w.field("ignoreMaxTimeDiff").Int(s.ignoreTime)
 	w.field("ignoreMaxValDiff").Double(s.ignoreValue)
 	if debug {
@@ -102,6 +103,38 @@ func (w infoWriter) writeSettings(s *settings) {
 	} else {
 		w.field("duplicatePolicy").Simple(DuplicatePolicies[s.duplicates-refuse])
 	}
+}
+
+func (w infoWriter) writeLinks(s *Series, valid []byte) {
+	if s.source != nil && valid[0] != 0 {
+		w.field("sourceKey").Bulk(s.source)
+	} else {
+		w.field("sourceKey").Null()
+	}
+	valid = valid[len(valid)-len(s.rules):]
+	if count := len(valid) - bytes.Count(valid, []byte{0}); w.Resp3() {
+		w.field("rules").Map(count)
+	} else {
+		w.field("rules").Array(count)
+	}
+	for i, r := range s.rules {
+		if valid[i] != 0 {
+			w.writeRule(r)
+		}
+	}
+}
+
+func (w infoWriter) writeRule(r *rule) {
+	if w.Resp3() {
+		w.Bulk(r.destination)
+		w.Array(3)
+	} else {
+		w.Array(4)
+		w.Bulk(r.destination)
+	}
+	w.Int(r.Duration)
+	w.Simple(r.Func.String())
+	w.Int(r.Align)
 }
 
 // writeChunks lists the chunks. In Redis, a series without samples has one empty chunk.

@@ -3,6 +3,7 @@ package timeseries
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 
 	"github.com/troupedb/troupe/shard/data/gorilla"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -14,12 +15,14 @@ const (
 	invalidPart  = iota
 	settingsPart // always present
 	labelsPart   // present if there are any
+	sourcePart   // present if there is one
+	rulePart     // followed by the rule's number
 	chunkPart    // followed by the chunk's first timestamp
 
 	numberedNameBytes = 1 + 8
 )
 
-var settingsName, labelsName = []byte{settingsPart}, []byte{labelsPart}
+var settingsName, labelsName, sourceName = []byte{settingsPart}, []byte{labelsPart}, []byte{sourcePart}
 
 func appendPartName(dst []byte, part byte, number int64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, part), uint64(number))
@@ -32,9 +35,9 @@ func (s *Series) partName(part byte, number int64) []byte {
 
 func parsePartName(name []byte) (part byte, number int64) {
 	switch {
-	case len(name) == 1 && name[0] < chunkPart:
+	case len(name) == 1 && name[0] < rulePart:
 		return name[0], 0
-	case len(name) == numberedNameBytes && name[0] >= chunkPart && name[1] < 0x80:
+	case len(name) == numberedNameBytes && name[0] >= rulePart && name[1] < 0x80:
 		return name[0], int64(binary.BigEndian.Uint64(name[1:]))
 	}
 	return invalidPart, 0
@@ -47,6 +50,12 @@ func (s *Series) Part(name []byte) (val []byte, ok bool) {
 		return s.settings.append(nil), true
 	case labelsPart:
 		return appendLabels(nil, s.labels), len(s.labels) > 0
+	case sourcePart:
+		return s.source, s.source != nil
+	case rulePart:
+		if i, ok := s.ruleIndex(number); ok {
+			return s.rules[i].append(nil), true
+		}
 	case chunkPart:
 		if c, ok := s.chunks.Get(number); ok {
 			return appendChunk(nil, c), true
@@ -64,8 +73,13 @@ func (s *Series) Parts(from []byte, f func(name, val []byte) bool) {
 		val, ok := s.Part(name)
 		return !ok || f(name, val)
 	}
-	if !visit(settingsName) || !visit(labelsName) {
+	if !visit(settingsName) || !visit(labelsName) || !visit(sourceName) {
 		return
+	}
+	for _, r := range s.rules {
+		if !visit(s.partName(rulePart, r.number)) {
+			return
+		}
 	}
 	var first int64
 	if part, number := parsePartName(from); part == chunkPart {
@@ -92,6 +106,15 @@ func (s *Series) Put(name, val []byte) bool {
 			s.setLabels(labels)
 			return true
 		}
+	case sourcePart:
+		s.setSource(copyKey(val))
+		return true
+	case rulePart:
+		// A batch of changes can add rules before it drops others.
+		if r, ok := decodeRule(number, val); ok && len(s.rules) <= 2*MaxRules && number < math.MaxInt64/2 {
+			s.putRule(r)
+			return true
+		}
 	case chunkPart:
 		if c, ok := decodeChunk(number, val); ok {
 			s.putChunk(c)
@@ -106,6 +129,10 @@ func (s *Series) Drop(name []byte) {
 	switch part, number := parsePartName(name); part {
 	case labelsPart:
 		s.setLabels(nil)
+	case sourcePart:
+		s.setSource(nil)
+	case rulePart:
+		s.dropRule(number)
 	case chunkPart:
 		s.dropChunk(number)
 	}
@@ -114,6 +141,9 @@ func (s *Series) Drop(name []byte) {
 // Splice implements keyspace.SplicedObject. It accepts only the splices that a series reports, and their inverses.
 func (s *Series) Splice(name []byte, splice keyspace.Splice) bool {
 	switch part, number := parsePartName(name); part {
+	case rulePart:
+		i, ok := s.ruleIndex(number)
+		return ok && s.spliceRule(s.rules[i], splice)
 	case chunkPart:
 		c, ok := s.chunks.Get(number)
 		return ok && s.spliceChunk(c, splice)

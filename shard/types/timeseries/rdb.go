@@ -66,7 +66,14 @@ func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (
 	w.numbers(s.retention, int64(s.chunkSize), encoding, last.Time)
 	w.doubles(last.Value)
 	w.numbers(s.stored, int64(s.duplicates))
-	w.numbers(0) // source
+	source, rules := s.source, s.rules
+	if !e.File {
+		source, rules = nil, nil
+	}
+	w.numbers(int64(flag(source != nil)))
+	if source != nil {
+		w.text(source)
+	}
 	w.numbers(s.ignoreTime)
 	w.doubles(s.ignoreValue)
 	w.numbers(int64(len(s.labels)))
@@ -74,7 +81,10 @@ func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (
 		w.text([]byte(l.Name))
 		w.text([]byte(l.Value))
 	}
-	w.numbers(0) // rules
+	w.numbers(int64(len(rules)))
+	for _, r := range rules {
+		w.rule(r)
+	}
 	w.numbers(int64(max(1, s.chunks.Len())))
 	if s.last == nil {
 		empty := gorilla.NewChunk(gorilla.Sample{})

@@ -26,7 +26,7 @@ func readRDB(d *codec.Decoder) {
 	d.Open()
 	r.readSettings()
 	r.readLabels()
-	r.number("number of rules", 0)
+	r.readRules()
 	for count := d.ModuleNumber(); count > 0 && d.Err() == nil; count-- {
 		if r.uncompressed {
 			r.readUncompressed()
@@ -74,7 +74,10 @@ func (r *rdbReader) readSettings() {
 	r.ModuleDouble() // the last value
 	r.skip(1)
 	r.duplicates = duplicatePolicy(r.number("duplicate policy", int64(keepSum)))
-	r.number("number of sources", 0)
+	hasSource := r.ModuleNumber() != 0
+	if hasSource {
+		r.put(sourceName, r.ModuleText(), 0)
+	}
 	r.ignoreTime, r.ignoreValue = int64(r.ModuleNumber()), r.ModuleDouble()
 	if !r.valid() {
 		r.Fail("a time series has invalid options")

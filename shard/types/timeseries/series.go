@@ -20,6 +20,8 @@ type Series struct {
 	ks *keyspace.Keyspace
 	settings
 	last       *gorilla.Chunk // the latest of the chunks, or nil if there are no samples
+	rules      []*rule        // in the order of their numbers
+	source     []byte         // the key whose rule has this series as its destination, or nil
 	stored     int64          // the number of samples, including those that retention hides
 	partsBytes int64          // the memory of all parts other than the settings
 
@@ -70,7 +72,9 @@ func (*Series) Kind() keyspace.Kind { return Kind }
 func (*Series) Encoding() string { return "raw" }
 
 // Len implements keyspace.Object. It counts the parts.
-func (s *Series) Len() int { return 1 + min(len(s.labels), 1) + s.chunks.Len() }
+func (s *Series) Len() int {
+	return 1 + min(len(s.labels), 1) + int(flag(s.source != nil)) + len(s.rules) + s.chunks.Len()
+}
 
 // treeRootBytes is the memory of the first node of a B-tree.
 const treeRootBytes = 48

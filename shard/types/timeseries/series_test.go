@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/shard/data/aggregate"
 	"github.com/troupedb/troupe/shard/data/gorilla"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
@@ -62,7 +63,7 @@ func (h seriesHarness) image() string {
 }
 
 func (h seriesHarness) dump() []byte {
-	e := rdb.Encoder{NoCompression: true}
+	e := rdb.Encoder{NoCompression: true, File: true}
 	value, rest := e.Value(nil, h.Engine.KS, h.Record("k"))
 	for more := rest != nil; more; {
 		value, more = e.More(value, rest, 100)
@@ -103,6 +104,11 @@ func (m sampleModel) change(h seriesHarness, r *rand.Rand, now int64) {
 		}
 	case 1:
 		h.run("ts.alter", "CHUNK_SIZE", 48<<r.IntN(4), "LABELS", strings.Repeat("a b ", r.IntN(3)))
+	case 2:
+		h.run("~tsaddrule", r.IntN(5), "AGGREGATION", aggregate.Min+aggregate.Func(r.IntN(15)), 1+r.IntN(50))
+	case 3:
+		h.run("~tsunlink", "d", r.IntN(5))
+		h.run("~tsrelink", "d", r.IntN(2), 2+r.IntN(3))
 	default:
 		m[time] += value
 		h.run("~tsadd", time, value, "ON_DUPLICATE SUM")
@@ -187,7 +193,7 @@ func TestCostOfSamples(t *testing.T) {
 func (h seriesHarness) exercise() {
 	for _, time := range []int64{15, 0, 1000, math.MaxInt64} {
 		h.run("~tsadd", time, 1, "ON_DUPLICATE SUM")
-		h.run("~tsinfo", "DEBUG")
+		h.run("~tsinfo", strings.Repeat("1", timeseries.MaxRules), "DEBUG")
 		h.dump()
 		byTime := func(a, b gorilla.Sample) int { return cmp.Compare(a.Time, b.Time) }
 		if all := h.samples(0, math.MaxInt64, false); !slices.IsSortedFunc(all, byTime) {
@@ -201,6 +207,7 @@ func filledHarness(t testing.TB, options string) seriesHarness {
 	h := newSeriesHarness(t)
 	for i := range 12 {
 		h.run("~tsadd", i*i, float64(i)/3, "CHUNK_SIZE 48", options)
+		h.run("~tsaddrule", i, "AGGREGATION", aggregate.Max+aggregate.Func(i), 20)
 	}
 	return h
 }

@@ -34,15 +34,23 @@ var Type = datatype.Descriptor{
 var Commands = []engine.Command{
 	{Spec: &alterSpec, Run: alter},
 	{Spec: &createSpec, Run: create},
+	{Spec: &stepAddRuleSpec, Run: stepAddRule},
 	{Spec: &stepAddSpec, Run: stepAdd},
+	{Spec: &stepCompactSpec, Run: stepCompact},
 	{Spec: &stepDecrBySpec, Run: stepDecrBy},
 	{Spec: &stepDelSpec, Run: stepDel},
 	{Spec: &stepDigestSpec, Run: stepDigest},
 	{Spec: &stepGetSpec, Run: stepGet},
+	{Spec: &stepHasLinkSpec, Run: stepHasLink},
 	{Spec: &stepIncrBySpec, Run: stepIncrBy},
 	{Spec: &stepInfoSpec, Run: stepInfo},
+	{Spec: &stepLinksSpec, Run: stepLinks},
 	{Spec: &stepMAddSpec, Run: stepMAdd},
+	{Spec: &stepOpenBucketSpec, Run: stepOpenBucket},
 	{Spec: &stepRangeSpec, Run: stepRange},
+	{Spec: &stepRelinkSpec, Run: stepRelink},
+	{Spec: &stepSetSourceSpec, Run: stepSetSource},
+	{Spec: &stepUnlinkSpec, Run: stepUnlink},
 }
 
 // step returns the spec of a step whose key is its first argument.

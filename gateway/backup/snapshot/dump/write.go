@@ -37,7 +37,7 @@ type Writer struct {
 // NewWriter starts an RDB file with the auxiliary fields that Redis writes, including the given Redis version. See
 // rdb.NewWriter for how out affects the version of the file.
 func NewWriter(out io.Writer, version string, compress bool, created time.Time) *Writer {
-	w := &Writer{file: rdb.NewWriter(out), encoder: rdb.Encoder{NoCompression: !compress}}
+	w := &Writer{file: rdb.NewWriter(out), encoder: rdb.Encoder{NoCompression: !compress, File: true}}
 	w.file.Aux("redis-ver", version)
 	w.file.Aux("redis-bits", strconv.Itoa(strconv.IntSize))
 	w.file.Aux("ctime", strconv.FormatInt(created.Unix(), 10))

@@ -13,6 +13,8 @@ type Encoder struct {
 	NoCompression bool
 	// Target is the server that will read the output.
 	Target Target
+	// File is set if the output is a whole data set. Unlike a payload, it keeps the references between keys.
+	File bool
 	// Pack is a buffer in which a Codec may build a listpack.
 	Pack listpack.Pack
 
