@@ -181,3 +181,19 @@ func FuzzRangeArguments(f *testing.F) {
 		}
 	})
 }
+
+func BenchmarkRangeOf10000Samples(b *testing.B) {
+	n, random := newLocalNode(b, 1), rand.New(rand.NewPCG(1, 1))
+	for i := range 10_000 {
+		n.do(fmt.Sprintf("TS.ADD k %d %.2f", 1000*i, 100*random.Float64()))
+	}
+	for name, options := range map[string]string{"raw": "", "avg": "AGGREGATION avg 60000"} {
+		args, out := bytes.Fields([]byte("TS.RANGE k - + "+options)), new(reply.Writer)
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				out.Buf = out.Buf[:0]
+				n.inline(&saga.Call{Cmd: n.env.Table.Lookup(args[0]), Args: args, Out: out})
+			}
+		})
+	}
+}

@@ -47,7 +47,11 @@ func (a *Accumulator) Add(samples ...gorilla.Sample) {
 		case Sum:
 			a.Value += s.Value
 		case Avg:
-			a.addToAverage(s.Value)
+			if a.Overflowed || overflows(a.Value, s.Value) {
+				a.Value, a.Overflowed = a.meanWith(s.Value), true
+			} else {
+				a.Value += s.Value
+			}
 		case First, Last:
 			if a.Func == Last || a.Empty() {
 				a.Value = s.Value
@@ -73,12 +77,8 @@ func (a *Accumulator) addExtreme(v float64) {
 	}
 }
 
-func (a *Accumulator) addToAverage(v float64) {
-	if a.Overflowed || math.Abs(a.Value) > math.MaxFloat64-math.Abs(v) && (a.Value < 0) == (v < 0) {
-		a.Value, a.Overflowed = a.meanWith(v), true
-	} else {
-		a.Value += v
-	}
+func overflows(sum, v float64) bool {
+	return math.Abs(sum) > math.MaxFloat64-math.Abs(v) && (sum < 0) == (v < 0)
 }
 
 // meanWith returns the mean of the samples and v. It rounds like the long double of amd64.

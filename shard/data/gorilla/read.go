@@ -18,14 +18,18 @@ func (st *State) Plausible(first int64, length int) bool {
 // unchanged unless there is another sample whose timestamp is at most until.
 func (c *Chunk) Next(st *State, until int64) bool {
 	pos, interval := uint(st.Bits), st.Interval
-	ones := min(uint(bits.TrailingZeros64(^c.peek(pos))), maxOnes)
-	pos += min(ones+1, maxOnes)
-	if width := intervalWidths[ones]; width > 0 {
-		interval += signExtend(c.peek(pos), width)
-		pos += width
+	control := c.peek(pos)
+	if control&1 == 0 { // The interval is unchanged.
+		pos, control = pos+1, control>>1
+	} else {
+		ones := min(uint(bits.TrailingZeros64(^control)), maxOnes)
+		pos += min(ones+1, maxOnes)
+		interval += signExtend(c.peek(pos), intervalWidths[ones])
+		pos += intervalWidths[ones]
+		control = c.peek(pos)
 	}
 
-	control, leading, width := c.peek(pos), uint(st.Leading), st.width()
+	leading, width := uint(st.Leading), st.width()
 	var xor uint64
 	if control&1 == 0 {
 		pos++
