@@ -238,12 +238,12 @@ func (p *SagaRequestParser) parseWork(in *reader, table *command.Table) {
 	}
 }
 
-// isReadOnly reports whether a RequestRun only reads keys.
+// isReadOnly reports whether a RequestRun only reads. A step without a key may still lock all keys exclusively.
 func isReadOnly(req *engine.SagaRequest) bool {
 	return !slices.ContainsFunc(req.Work, func(w engine.Work) bool {
 		return slices.ContainsFunc(w.Locks, func(l engine.Lock) bool { return l.All || l.Serve }) ||
 			slices.ContainsFunc(w.Steps, func(s engine.SagaStep) bool {
-				return s.Cmd == nil || s.Key == 0 || s.Wait != nil || s.Cmd.Flags&command.ReadOnly == 0
+				return s.Cmd == nil || s.Wait != nil || s.Cmd.Flags&command.ReadOnly == 0
 			})
 	})
 }

@@ -155,7 +155,7 @@ func drawWork(t *rapid.T, table *command.Table, req *engine.SagaRequest) {
 		}
 		for range rapid.IntRange(0, 4).Draw(t, "steps") {
 			s := drawStep(t, table)
-			if !req.ReadOnly || s.Wait == nil && s.Key > 0 && s.Cmd.Flags&command.ReadOnly != 0 {
+			if !req.ReadOnly || s.Wait == nil && s.Cmd.Flags&command.ReadOnly != 0 {
 				w.Steps = append(w.Steps, s)
 			}
 		}

@@ -26,7 +26,7 @@ var alterSpec = command.Spec{
 func alter(c *engine.Ctx) {
 	var d definition
 	if s, _ := lookup(c); s != nil {
-		d = definition{s.settings, s.labels}
+		d = definition{s.settings, s.Labels()}
 	}
 	err := d.parse("ts.alter", c.Args[2:])
 	if err != "" {
@@ -39,7 +39,7 @@ func alter(c *engine.Ctx) {
 	}
 	d.uncompressed = s.uncompressed // As in Redis, ENCODING is checked and then ignored.
 	s.setSettings(d.settings)
-	if !slices.Equal(d.labels, s.labels) {
+	if !slices.Equal(d.labels, s.Labels()) {
 		s.setLabels(d.labels)
 	}
 	c.Changed(engine.NotifyModule, "ts.alter")

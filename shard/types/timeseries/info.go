@@ -41,7 +41,7 @@ func stepInfo(c *engine.Ctx) {
 	w.field("retentionTime").Int(s.retention)
 	w.field("chunkCount").Int(int64(max(1, s.chunks.Len())))
 	w.writeSettings(&s.settings)
-	WriteLabels(w.field("labels"), s.labels)
+	WriteLabels(w.field("labels"), s.Labels())
 	w.writeLinks(s, c.Args[2])
 	w.field("ignoreMaxTimeDiff").Int(s.ignoreTime)
 	w.field("ignoreMaxValDiff").Double(s.ignoreValue)
@@ -69,11 +69,7 @@ func (s *Series) retained() (first, count int64) {
 
 // WriteLabels writes labels as a map in RESP3, and as an array of pairs in RESP2.
 func WriteLabels(w *reply.Writer, labels []Label) {
-	if w.Resp3() {
-		w.Map(len(labels))
-	} else {
-		w.Array(len(labels))
-	}
+	WriteMapHeader(w, len(labels))
 	for _, l := range labels {
 		if !w.Resp3() {
 			w.Array(2)

@@ -4,22 +4,21 @@ import (
 	"encoding/binary"
 	"slices"
 	"unsafe"
+
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // Label is a name and a value by which queries find a series.
-type Label struct{ Name, Value string }
+type Label = keyspace.Label
 
 // The limits on the number of labels of a series, and on their memory.
 const maxLabels, maxLabelsBytes = 10_000, 1 << 20
 
-// Labels returns the labels in the order in which they were given. A name can repeat. The result is never modified.
-func (s *Series) Labels() []Label { return s.labels }
-
 // setLabels replaces the labels, and retains its argument.
 func (s *Series) setLabels(labels []Label) {
 	s.ks.WillSetPart(s, labelsName)
-	s.charge(labelsBytes(labels) - labelsBytes(s.labels))
-	s.labels = labels
+	s.charge(labelsBytes(labels) - labelsBytes(s.Labels()))
+	s.ks.SetLabels(s, labels)
 }
 
 func labelsBytes(labels []Label) (n int) {
@@ -48,7 +47,7 @@ func decodeLabels(val []byte) (labels []Label, ok bool) {
 			}
 			pair[i], val = string(val[n:][:length]), val[n:][length:]
 		}
-		labels = append(labels, Label{pair[0], pair[1]})
+		labels = append(labels, Label{Name: pair[0], Value: pair[1]})
 	}
 	return slices.Clone(labels), len(val) == 0 && labelsBytes(labels) <= maxLabelsBytes
 }

@@ -87,7 +87,7 @@ func (d *definition) parseLabels(o options) reply.Error {
 		case len(name) == 0, len(value) == 0, bytes.ContainsAny(value, "(),"):
 			return errLabels
 		}
-		d.labels[i] = Label{string(name), string(value)}
+		d.labels[i] = Label{Name: string(name), Value: string(value)}
 	}
 	return ""
 }

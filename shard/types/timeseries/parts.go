@@ -49,7 +49,7 @@ func (s *Series) Part(name []byte) (val []byte, ok bool) {
 	case settingsPart:
 		return s.settings.append(nil), true
 	case labelsPart:
-		return appendLabels(nil, s.labels), len(s.labels) > 0
+		return appendLabels(nil, s.Labels()), len(s.Labels()) > 0
 	case sourcePart:
 		return s.source, s.source != nil
 	case rulePart:

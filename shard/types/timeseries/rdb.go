@@ -76,8 +76,8 @@ func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (
 	}
 	w.numbers(s.ignoreTime)
 	w.doubles(s.ignoreValue)
-	w.numbers(int64(len(s.labels)))
-	for _, l := range s.labels {
+	w.numbers(int64(len(s.Labels())))
+	for _, l := range s.Labels() {
 		w.text([]byte(l.Name))
 		w.text([]byte(l.Value))
 	}

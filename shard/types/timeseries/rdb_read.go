@@ -90,7 +90,7 @@ func (r *rdbReader) readLabels() {
 	size := 0
 	for count := r.number("number of labels", maxLabels); count > 0 && r.Err() == nil; count-- {
 		name := string(r.ModuleText())
-		labels = append(labels, Label{name, string(r.ModuleText())})
+		labels = append(labels, Label{Name: name, Value: string(r.ModuleText())})
 		size += labelsBytes(labels[len(labels)-1:])
 		if size > maxLabelsBytes {
 			r.Fail("the labels of a time series exceed %d bytes", maxLabelsBytes)

@@ -16,7 +16,7 @@ import (
 // The time ranges of its chunks do not overlap, except while a copy applies a batch of changes, or if they come from a
 // forged archive. Commands stay safe even then, and skip the samples that are out of order.
 type Series struct {
-	keyspace.Link
+	keyspace.LabeledLink
 	ks *keyspace.Keyspace
 	settings
 	last       *gorilla.Chunk // the latest of the chunks, or nil if there are no samples
@@ -27,7 +27,6 @@ type Series struct {
 
 	nameScratch [numberedNameBytes]byte          // see partName
 	chunks      btree.Map[int64, *gorilla.Chunk] // by their first timestamps
-	labels      []Label
 }
 
 var _ keyspace.SplicedObject = (*Series)(nil)
@@ -73,7 +72,7 @@ func (*Series) Encoding() string { return "raw" }
 
 // Len implements keyspace.Object. It counts the parts.
 func (s *Series) Len() int {
-	return 1 + min(len(s.labels), 1) + int(flag(s.source != nil)) + len(s.rules) + s.chunks.Len()
+	return 1 + min(len(s.Labels()), 1) + int(flag(s.source != nil)) + len(s.rules) + s.chunks.Len()
 }
 
 // treeRootBytes is the memory of the first node of a B-tree.

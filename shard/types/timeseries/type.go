@@ -36,6 +36,7 @@ var Commands = []engine.Command{
 	{Spec: &createSpec, Run: create},
 	{Spec: &stepAddRuleSpec, Run: stepAddRule},
 	{Spec: &stepAddSpec, Run: stepAdd},
+	{Spec: &stepChangesSpec, Run: stepChanges},
 	{Spec: &stepCompactSpec, Run: stepCompact},
 	{Spec: &stepDecrBySpec, Run: stepDecrBy},
 	{Spec: &stepDelSpec, Run: stepDel},
@@ -45,11 +46,13 @@ var Commands = []engine.Command{
 	{Spec: &stepIncrBySpec, Run: stepIncrBy},
 	{Spec: &stepInfoSpec, Run: stepInfo},
 	{Spec: &stepLinksSpec, Run: stepLinks},
+	{Spec: &stepLookupSpec, Run: stepLookup},
 	{Spec: &stepMAddSpec, Run: stepMAdd},
 	{Spec: &stepOpenBucketSpec, Run: stepOpenBucket},
 	{Spec: &stepRangeSpec, Run: stepRange},
 	{Spec: &stepRelinkSpec, Run: stepRelink},
 	{Spec: &stepSetSourceSpec, Run: stepSetSource},
+	{Spec: &stepSummarySpec, Run: stepSummary},
 	{Spec: &stepUnlinkSpec, Run: stepUnlink},
 }
 
@@ -73,7 +76,7 @@ func stepDigest(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	hash, buf := sha1.New(), appendLabels(s.settings.append(nil), s.labels)
+	hash, buf := sha1.New(), appendLabels(s.settings.append(nil), s.Labels())
 	hash.Write(buf)
 	for batch := range s.Samples(0, math.MaxInt64, false, new([]gorilla.Sample)) {
 		buf = buf[:0]
