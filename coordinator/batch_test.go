@@ -179,6 +179,42 @@ func TestRehearsedBatchMatchesSequential(t *testing.T) {
 	}
 }
 
+// The calls of a batch share the rounds that apply compaction rules, unless one of them uses an earlier one's
+// destination.
+func TestBatchWithFollowUpsMatchesSequential(t *testing.T) {
+	a, b := newFixture(t, 5), newFixture(t, 5)
+	batcher := b.newBatcher(batch.MaxCalls)
+	run := func(lines ...string) []string {
+		var calls []*saga.Call
+		for _, line := range lines {
+			calls = append(calls, b.call(fields(line)))
+		}
+		return b.runBatched(batcher, calls...)
+	}
+	for _, line := range []string{"TS.ADD s 0 1", "TS.ADD d 0 1", "TS.CREATERULE s d AGGREGATION sum 10"} {
+		a.submit(a.call(fields(line)))
+		b.submit(b.call(fields(line)))
+	}
+	lines := []string{
+		"TS.ADD d 20 7", "TS.MADD s 11 1 x 1 1 s 21 2", "MSET x 1 y 2", "TS.MADD s 1 1 s",
+		"TS.ADD s 31 4", "TS.DEL s 11 11",
+	}
+	for i, got := range run(lines...) {
+		if want := a.submit(a.call(fields(lines[i]))); got != want {
+			t.Errorf("%s: got %q, want %q", lines[i], got, want)
+		}
+	}
+	query := fields("TS.RANGE d - + LATEST")
+	if got, want := b.submit(b.call(query)), a.submit(a.call(query)); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	// The second call must see both effects of the first one, or neither.
+	got := run("TS.ADD s 41 1", "TS.MADD d 30 1 s 41 1")
+	if duplicates := strings.Count(got[1], "-ERR"); duplicates == 1 {
+		t.Errorf("got %q", got)
+	}
+}
+
 // A call starts a new batch if its database or RESP version differs, or if the current batch is full. Oversized calls
 // are not batched at all.
 func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {

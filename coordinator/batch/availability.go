@@ -35,7 +35,7 @@ func (a *shardAvailability) allows(call *saga.Call) bool {
 		return false
 	}
 	if len(call.Queue) == 0 {
-		return a.allowsCommand(call.Cmd, call.Args)
+		return !a.env.FollowsUp(call) && a.allowsCommand(call.Cmd, call.Args)
 	}
 	for _, q := range call.Queue {
 		if !a.allowsCommand(q.Cmd, q.Args) {

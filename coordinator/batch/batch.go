@@ -92,6 +92,7 @@ func (b *Batch[C]) add(m member[C], call *saga.Call) {
 		b.declaredKeys += keys
 	}
 	b.calls.Delegated = b.calls.Delegated || call.Delegation != nil
+	b.calls.FollowsUp = b.calls.FollowsUp || b.batcher.env.FollowsUp(call)
 	n := len(b.calls.Calls)
 	b.calls.Calls = slices.Grow(b.calls.Calls, 1)[:n+1] // This reuses the Queue of the element's previous call.
 	// The calls can share the batch's writer, because it is still empty and all calls use the same protocol version.

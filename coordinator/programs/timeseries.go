@@ -9,7 +9,7 @@ import (
 var timeSeriesCommands = []saga.Command{
 	tsWriteCommand(&tsAddSpec, tsWrite("~tsadd")),
 	tsWriteCommand(&tsDecrBySpec, tsWrite("~tsdecrby")),
-	tsWriteCommand(&tsDelSpec, tsDel),
+	tsWriteCommand(&tsDelSpec, tsWrite("~tsdel")),
 	tsWriteCommand(&tsIncrBySpec, tsWrite("~tsincrby")),
 	tsWriteCommand(&tsMAddSpec, tsMAdd),
 	tsRangeCommand(&tsRangeSpec, 0),
@@ -26,6 +26,7 @@ var timeSeriesCommands = []saga.Command{
 }
 
 // tsWriteCommand declares a write that may reach the destinations of rules.
-func tsWriteCommand(spec *command.Spec, run saga.Program) saga.Command {
-	return saga.Command{Spec: spec, Run: run, Dynamic: true, LoopSafe: true, Pipelined: true}
+func tsWriteCommand(spec *command.Spec, steps func(*saga.Tx) []saga.Step) saga.Command {
+	plan := &saga.Plan{Steps: steps, FollowUp: tsFollowUp, Reply: tsWriteReplies}
+	return saga.Command{Spec: spec, Plan: plan, Dynamic: true, LoopSafe: true, Pipelined: true}
 }

@@ -89,24 +89,12 @@ var tsDelSpec = command.Spec{
 	},
 }
 
-func tsDel(t *saga.Tx) {
-	steps := []saga.Step{{Cmd: t.Find("~tsdel"), Args: t.Args, Key: 1}}
-	t.Do(steps)
-	if v, _ := reply.Parse(steps[0].Reply); reply.Error(v.Bulk) == timeseries.ErrBeyondRetention {
-		links, _ := readLinks(t, t.Args[1])
-		links.removeVoid(t)
-		t.Do(steps)
-	}
-	finishWrites(t, steps)
-}
-
-// tsWrite returns the program for a write to one series, whose arguments are those of the given step.
-func tsWrite(step string) saga.Program {
-	return func(t *saga.Tx) {
+// tsWrite returns the Plan.Steps of a write to one series, whose arguments are those of the given step.
+func tsWrite(step string) func(*saga.Tx) []saga.Step {
+	return func(t *saga.Tx) []saga.Step {
 		steps := t.Steps(1)
 		steps[0].Cmd, steps[0].Args, steps[0].Key = t.Find(step), t.Args, 1
-		t.Do(steps)
-		finishWrites(t, steps)
+		return steps
 	}
 }
 
@@ -134,57 +122,64 @@ var tsMAddSpec = command.Spec{
 	},
 }
 
-func tsMAdd(t *saga.Tx) {
+func tsMAdd(t *saga.Tx) []saga.Step {
 	if len(t.Args)%3 != 1 {
 		t.Out.Error(reply.WrongArity(t.Cmd.Name))
-		return
+		return nil
 	}
 	cmd, steps := t.Find("~tsmadd"), t.Steps(len(t.Args)/3)
 	for i := range steps {
 		steps[i].Cmd, steps[i].Args, steps[i].Key = cmd, t.Args[3*i:][:4], 1
 	}
 	t.Out.Array(len(steps))
-	t.Do(steps)
-	finishWrites(t, steps)
+	return steps
 }
 
 const errDestinationDenied reply.Error = "NOPERM TSDB: current user doesn't have write permission to the destination " +
 	"of a compaction rule" + reply.Undone
 
-// finishWrites passes on the replies of steps that have written to series, and applies the changes that follow them to
-// the destinations of rules.
-func finishWrites(t *saga.Tx, writes []saga.Step) {
-	var compactions []saga.Step
+// cutChanges splits the reply of a step that has written to a series into the client's reply, and the changes that the
+// destinations of its rules need.
+func cutChanges(write *saga.Step) (resp, changes []byte) {
+	end := bytes.IndexByte(write.Reply, '\n') + 1
+	return write.Reply[:end], write.Reply[end:]
+}
+
+func tsWriteReplies(t *saga.Tx, writes []saga.Step) {
 	for i := range writes {
-		resp, source := writes[i].Reply, writes[i].Args[1]
-		changes := resp[bytes.IndexByte(resp, '\n')+1:]
-		t.Out.Raw(resp[:len(resp)-len(changes)])
+		resp, _ := cutChanges(&writes[i])
+		t.Out.Raw(resp)
 		if resp[0] == '-' {
 			t.Out.Errs++
 		}
-		for len(changes) > 0 {
-			var destination, change reply.Value
-			destination, changes = reply.Parse(changes)
-			change, changes = reply.Parse(changes)
-			compactions = append(compactions, tsStep(t, "~tscompact", destination.Bulk, source, change.Bulk))
-		}
-	}
-	if len(compactions) > 0 {
-		compact(t, compactions)
 	}
 }
 
-// compact runs ~tscompact steps, and removes the rules that turn out to be void.
-func compact(t *saga.Tx, steps []saga.Step) {
-	t.Do(steps)
-	var removals []saga.Step
-	for i := range steps {
-		switch destination, source := steps[i].Args[1], steps[i].Args[2]; {
-		case !hasLink(&steps[i]):
-			removals = append(removals, tsStep(t, "~tsunlink", source, timeseries.Destination.Arg(), destination))
-		case t.Call.User != nil && !t.Call.User.ScopeOf(t.Cmd).MayWrite(destination):
+// tsFollowUp follows writes with the changes to their destinations, and those with the removal of any void rules.
+func tsFollowUp(t *saga.Tx, previous []saga.Step) (next []saga.Step) {
+	for i := range previous {
+		switch step := &previous[i]; {
+		case step.Cmd.Name != "~tscompact":
+			next = appendCompactions(next, t, step)
+		case !hasLink(step):
+			next = append(next, tsStep(t, "~tsunlink", step.Args[2], timeseries.Destination.Arg(), step.Args[1]))
+		case t.Call.User != nil && !t.Call.User.ScopeOf(t.Cmd).MayWrite(step.Args[1]):
 			t.AbortAtLimit(errDestinationDenied)
 		}
 	}
-	doIfAny(t, removals)
+	return next
+}
+
+// compactionBytes is the approximate memory of a ~tscompact step, which far exceeds that of its change.
+const compactionBytes = 512
+
+func appendCompactions(steps []saga.Step, t *saga.Tx, write *saga.Step) []saga.Step {
+	for _, changes := cutChanges(write); len(changes) > 0; {
+		var destination, change reply.Value
+		destination, changes = reply.Parse(changes)
+		change, changes = reply.Parse(changes)
+		steps = append(steps, tsStep(t, "~tscompact", destination.Bulk, write.Args[1], change.Bulk))
+		t.CheckReplyLimit(len(steps) * compactionBytes)
+	}
+	return steps
 }

@@ -18,6 +18,8 @@ type Batch struct {
 	Hot bool
 	// Delegated must be set if one of the calls has a Delegation.
 	Delegated bool
+	// FollowsUp must be set if Env.FollowsUp is true for one of the calls.
+	FollowsUp bool
 	counted   int // the number of scripts whose commands have been counted in the statistics
 
 	interleave  bool // The calls run programs instead of plans.
@@ -43,7 +45,7 @@ const (
 )
 
 var batchCommands = []Command{
-	{Spec: &batchSpec, Plan: &Plan{Fits: isPlanBatch, Steps: batchSteps, Reply: batchReplies}, Run: runInterleaved},
+	{Spec: &batchSpec, Plan: &Plan{Fits: isPlanBatch, Steps: batchSteps, Reply: batchReplies}, Run: runBatch},
 	{Spec: &repeatSpec, Run: runRepeated},
 	{Spec: &scriptsSpec, Run: runScripts, Workspace: true},
 }
@@ -66,14 +68,28 @@ var batchSpec = command.Spec{
 	Route:  command.RouteSaga,
 }
 
-// isPlanBatch reports whether the calls of a batch run as plans.
-func isPlanBatch(call *Call) bool { return !call.Batch.interleave }
+// isPlanBatch reports whether the calls of a batch run as plans, in a single round.
+func isPlanBatch(call *Call) bool { return !call.Batch.interleave && !call.Batch.FollowsUp }
+
+// runBatch is the program of any other batch.
+func runBatch(t *Tx) {
+	if t.Call.Batch.interleave {
+		runInterleaved(t)
+		return
+	}
+	steps := batchSteps(t)
+	if steps != nil {
+		t.Do(steps)
+		runFollowUps(t, steps)
+		batchReplies(t, steps)
+	}
+}
 
 // Reset empties the batch and returns the call that will execute it. All calls in a batch must use the same database
 // and RESP version.
 func (b *Batch) Reset(e *Env, db int, now int64, out *reply.Writer) Call {
 	b.Calls, b.counted = b.Calls[:0], 0
-	b.interleave, b.Hot, b.Delegated = false, false, false
+	b.interleave, b.Hot, b.Delegated, b.FollowsUp = false, false, false, false
 	return Call{Cmd: e.registry.batchCmd, DB: db, Now: now, Out: out, Batch: b}
 }
 

@@ -138,7 +138,7 @@ func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, por
 }
 
 // UsesPlan reports whether the call runs as a Plan. Only such calls benefit from reusing an ended coordinator.
-func (e *Env) UsesPlan(call *Call) bool { return e.plan(call) != nil }
+func (e *Env) UsesPlan(call *Call) bool { return e.singleRoundPlan(call) != nil }
 
 // Memory returns the approximate size in bytes of the buffers that ResetCoordinator keeps.
 func (c *Coordinator) Memory() int {
@@ -256,7 +256,7 @@ func (c *Coordinator) beginAttempt(timeouts int) {
 	})
 	slots := c.attempt.Topology().Slots
 	c.call.renewScope(c.attempt.Topology())
-	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
+	if plan := c.env.singleRoundPlan(c.call); plan != nil && c.handoff == nil {
 		c.run, c.unlocked = &c.planRun, knownLocks{}
 		c.run.resetForPlan(c.env, c.call, slots, plan)
 	} else {

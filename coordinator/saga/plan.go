@@ -17,6 +17,10 @@ type Plan struct {
 	IgnoresReplies bool
 	// SingleKey names the engine command that is equivalent to a call with one key. It may be empty.
 	SingleKey string
+	// FollowUp, if not nil, returns further steps that the replies of the previous ones require. It is called until it
+	// returns none. Such a plan needs a coroutine after all, but still shares its rounds with the other plans of a
+	// batch.
+	FollowUp func(t *Tx, previous []Step) []Step
 	// Reply, if not nil, writes the rest of the client's reply.
 	Reply func(*Tx, []Step)
 }
@@ -31,6 +35,11 @@ func (p *Plan) run(t *Tx) {
 		t.DoAndReply(steps)
 	default:
 		t.Do(steps)
+	}
+	if p.FollowUp != nil {
+		for more := p.FollowUp(t, steps); len(more) > 0; more = p.FollowUp(t, more) {
+			t.Do(more)
+		}
 	}
 	if p.Reply != nil {
 		p.Reply(t, steps)
@@ -50,6 +59,14 @@ func (e *Env) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
 func (e *Env) plan(call *Call) *Plan {
 	p := e.registry.plans[call.Cmd.ID]
 	if p != nil && (p.Fits == nil || p.Fits(call)) {
+		return p
+	}
+	return nil
+}
+
+// singleRoundPlan is like plan, but returns nil for a plan with a FollowUp.
+func (e *Env) singleRoundPlan(call *Call) *Plan {
+	if p := e.plan(call); p != nil && p.FollowUp == nil {
 		return p
 	}
 	return nil

@@ -11,8 +11,7 @@ import (
 // ~tsdel has the arguments and the reply of TS.DEL.
 var stepDelSpec = step(858, "~tsdel", 4, command.Write)
 
-// ErrBeyondRetention is the reply of ~tsdel if a rule, which may be void, would need samples that retention hides.
-const ErrBeyondRetention reply.Error = "ERR TSDB: When a series has compactions, deleting samples or compaction " +
+const errBeyondRetention reply.Error = "ERR TSDB: When a series has compactions, deleting samples or compaction " +
 	"buckets beyond the series retention period is not possible"
 
 func stepDel(c *engine.Ctx) {
@@ -25,7 +24,7 @@ func stepDel(c *engine.Ctx) {
 	switch {
 	case !ok:
 	case slices.ContainsFunc(s.rules, func(r *rule) bool { return r.Start(from) < s.retainedFrom() }):
-		c.Out.Error(ErrBeyondRetention)
+		c.Out.Error(errBeyondRetention)
 	case !exceedsBudget(c, s.Work(from, to, maxEstimate)):
 		deleteSamples(c, s, from, to)
 	}
