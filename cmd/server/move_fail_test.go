@@ -97,7 +97,9 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 				switch err := c.Incr(context.Background(), fmt.Sprint("count", i)).Err(); {
 				case err == nil:
 					acked[i].Add(1)
-				case !strings.HasPrefix(err.Error(), "UNKNOWN") && !strings.HasPrefix(err.Error(), "CLUSTERDOWN"):
+				case strings.HasPrefix(err.Error(), "CLUSTERDOWN"): // The command has not run.
+					tried[i].Add(-1)
+				case !strings.HasPrefix(err.Error(), "UNKNOWN"):
 					t.Error(err)
 					return
 				}

@@ -40,9 +40,7 @@ func newMoveFixture(t testing.TB, n, shards int) *moveFixture {
 	s := &moveFixture{t: t}
 	nodes, clients := startStaticCluster(t, n, shards, false, func(c *server.Config) { c.Test.MoveCommitter = s })
 	for i, c := range clients {
-		o := *c.Options()
-		o.ReadTimeout = moveTimeout
-		clients[i] = redis.NewClient(&o)
+		clients[i] = redis.NewClient(&redis.Options{Addr: c.Options().Addr, MaxRetries: -1, ReadTimeout: moveTimeout})
 		t.Cleanup(func() { clients[i].Close() })
 	}
 	topo := *nodes[0].Coordinator.Shards.Topology.Load()
