@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/types/json"
+	"github.com/troupedb/troupe/shard/types/timeseries"
 )
 
 // Each line of testdata/agree.txt is a command, with arguments quoted as in Go where necessary. MULTI and EXEC enclose
@@ -245,6 +246,9 @@ func (f *fixture) describe(e *engine.Engine, db int, key string) string {
 	kind, expiry := e.KS.Kind(at), e.KS.Expiry(at)
 	if e.KS.IsByteValue(at) {
 		return fmt.Sprintf("%d %q %v %d %x", db, key, kind, expiry, e.KS.Arena.Val(at))
+	}
+	if kind == timeseries.Kind {
+		return fmt.Sprintf("%d %q %v %d %x", db, key, kind, expiry, e.KS.AppendImage(nil, at))
 	}
 	argv := slices.Clone(readers[kind])
 	argv[1] = key

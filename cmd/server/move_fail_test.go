@@ -2,7 +2,9 @@ package server_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -99,6 +101,7 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 					acked[i].Add(1)
 				case strings.HasPrefix(err.Error(), "CLUSTERDOWN"): // The command has not run.
 					tried[i].Add(-1)
+				case errors.Is(err, io.EOF): // The outcome is unknown, and could not be fenced in time.
 				case !strings.HasPrefix(err.Error(), "UNKNOWN"):
 					t.Error(err)
 					return
