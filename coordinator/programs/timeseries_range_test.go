@@ -21,7 +21,7 @@ import (
 type rangeGenerator struct {
 	*rand.Rand
 	span int
-	// forModule avoids the cases in which docs/compatibility.md says that the module's TWA differs.
+	// forModule avoids the cases in which docs/compatibility.md says that the module differs.
 	forModule bool
 }
 
@@ -31,9 +31,13 @@ func newRangeGenerator(seed int, forModule bool) rangeGenerator {
 
 func (g rangeGenerator) pick(choices ...any) string { return fmt.Sprint(choices[g.IntN(len(choices))]) }
 
-// series returns the commands that create the series k.
+// series returns the commands that create the series k. Sometimes a rule fills it, so that LATEST has a sample.
 func (g rangeGenerator) series() []string {
-	lines := []string{"DEL k", "TS.CREATE k CHUNK_SIZE " + g.pick(48, 128, 4096) + g.pick("", " UNCOMPRESSED")}
+	lines := []string{"DEL k source", "TS.CREATE k CHUNK_SIZE " + g.pick(48, 128, 4096) + g.pick("", " UNCOMPRESSED")}
+	key := g.pick("k", "k", "source")
+	if key != "k" {
+		lines = append(lines, "TS.CREATE source", "TS.CREATERULE source k AGGREGATION max 1")
+	}
 	times := g.Perm(g.span)[:g.IntN(g.span>>g.IntN(4))]
 	slices.Sort(times)
 	scale, nans := []float64{1, 10, 10, 1e308}[g.IntN(4)], g.IntN(3)
@@ -42,7 +46,10 @@ func (g rangeGenerator) series() []string {
 		if isInner := i > 0 && i < len(times)-1; g.IntN(3) < nans && (isInner || !g.forModule) {
 			value = "nan"
 		}
-		lines = append(lines, fmt.Sprint("TS.ADD k ", time, " ", value))
+		lines = append(lines, fmt.Sprint("TS.ADD ", key, " ", time, " ", value))
+	}
+	if nans == 0 {
+		lines = append(lines, "TS.ALTER k RETENTION "+g.pick(0, g.IntN(g.span)))
 	}
 	return lines
 }
@@ -51,6 +58,9 @@ func (g rangeGenerator) query() string {
 	from := g.IntN(g.span)
 	line := g.pick("TS.RANGE k ", "TS.REVRANGE k ") + g.pick("-", 0, from, from) + " " +
 		g.pick("+", g.span, from+g.IntN(g.span/2), from) + g.pick("", "", fmt.Sprint(" COUNT ", 1+g.IntN(9)))
+	if !g.forModule || strings.HasPrefix(line, "TS.RANGE") || strings.Contains(line, "+") {
+		line += g.pick("", " LATEST")
+	}
 	if g.IntN(5) > 0 {
 		line += g.aggregation()
 	}
@@ -69,7 +79,8 @@ func (g rangeGenerator) aggregation() string {
 	}
 	text := fmt.Sprint(" AGGREGATION ", strings.Join(funcs, ","), " ", 1+g.IntN(g.span>>g.IntN(5))) +
 		g.pick("", " BUCKETTIMESTAMP "+g.pick("-", "~", "+")) + g.pick("", " EMPTY")
-	if g.forModule && slices.Contains(funcs, "TWA") && strings.HasSuffix(text, "EMPTY") {
+	hasEmptyRows := strings.HasSuffix(text, "EMPTY") || strings.Contains(text, "COUNT")
+	if g.forModule && slices.Contains(funcs, "TWA") && hasEmptyRows {
 		return strings.Replace(text, "+", "~", 1) + g.pick("", " ALIGN -")
 	}
 	return text + g.pick("", " ALIGN "+g.pick("-", "+", g.IntN(g.span)))

@@ -134,12 +134,12 @@ func TestGoRedis(t *testing.T) {
 	compareSuite(t, goRedisSuite(t, goRedisSpecs), 750, goRedisKnownDifferences)
 }
 
-// goRedisModuleSpecs selects the parts of go-redis's suite that need RedisJSON or RedisBloom, but not search.
-const goRedisModuleSpecs = `^go-redis (JSON Commands|Probabilistic commands)`
+// goRedisModuleSpecs selects the parts of go-redis's suite that need a module, but not search.
+const goRedisModuleSpecs = `^go-redis (JSON Commands|Probabilistic commands|RedisTimeseries commands)`
 
 // TestGoRedisModules requires that the specs pass, instead of comparing, because few machines have the modules.
 func TestGoRedisModules(t *testing.T) {
-	const minPassing = 100
+	const minPassing = 165
 	run := goRedisSuite(t, goRedisModuleSpecs)
 	for name, start := range map[string]func(*testing.T) string{
 		"redis-server": func(t *testing.T) string { return portOf(target.StartRedis8WithModules(t).Addr) },
