@@ -2,11 +2,13 @@ package programs
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/data/gorilla"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/timeseries"
@@ -69,17 +71,21 @@ func tsMRange(flags timeseries.RangeFlags) saga.Program {
 	}
 }
 
-func readMatches(t *saga.Tx, q *timeseries.Query, flags timeseries.RangeFlags, matches []matchedSeries) []rangeRead {
-	reads := make([]rangeRead, len(matches))
+// prepareReads returns a read for each series. If they will take long, it leaves the event loop before any is wasted.
+func prepareReads(t *saga.Tx, matches []matchedSeries) []rangeRead {
+	reads, work := make([]rangeRead, len(matches)), 0
 	for i, m := range matches {
 		reads[i] = rangeRead{key: m.key, latest: m.latest}
+		work += m.Work
 	}
-	readRanges(t, &q.Range, flags, reads)
+	t.Mode().RestartIfLarge(work)
 	return reads
 }
 
 func writeRanges(t *saga.Tx, q *timeseries.Query, flags timeseries.RangeFlags, matches []matchedSeries) {
-	reads := readMatches(t, q, flags, matches)
+	reads := prepareReads(t, matches)
+	size := readRanges(t, &q.Range, flags, reads)
+	t.Out.Buf = bulk.Reserve(t.Out.Buf, size)
 	var aggregators []string
 	for _, f := range q.Range.Funcs {
 		aggregators = append(aggregators, strings.ToLower(f.String()))
@@ -123,24 +129,39 @@ func writeGroups(t *saga.Tx, q *timeseries.Query, flags timeseries.RangeFlags, g
 	for _, value := range values {
 		members = append(members, groups[value]...)
 	}
-	reads, rows := readMatches(t, q, flags|timeseries.Binary, members), 0
-	for i := range reads {
-		rows += reads[i].rows
-	}
-	t.Mode().RestartIfLarge(rows)
-	t.Reserve(rows * timeseries.SampleBytes)
-
+	sources := readSamples(t, q.Range, flags, prepareReads(t, members))
 	timeseries.WriteMapHeader(t.Out, len(values))
 	for _, value := range values {
 		var keys []string
-		var sources [][]gorilla.Sample
-		for _, read := range reads[:len(groups[value])] {
-			keys, sources = append(keys, string(read.key)), append(sources, read.samples())
+		for _, m := range groups[value] {
+			keys = append(keys, string(m.key))
 		}
-		reads = reads[len(keys):]
 		beginGroupReply(t.Out, q, value, keys)
-		q.WriteReduced(t.Out, sources, flags&timeseries.Reverse != 0)
+		q.WriteReduced(t.Out, sources[:len(keys)], flags&timeseries.Reverse != 0)
+		sources = sources[len(keys):]
 	}
+}
+
+// readSamples returns the samples that each series contributes to its group.
+func readSamples(
+	t *saga.Tx, query timeseries.Range, flags timeseries.RangeFlags, reads []rangeRead,
+) [][]gorilla.Sample {
+	// The module always aggregates the members of a group forward, and some functions depend on the direction.
+	reverseLater := flags&timeseries.Reverse != 0 && len(query.Funcs) > 0
+	if reverseLater {
+		flags, query.Count = flags&^timeseries.Reverse, math.MaxInt64
+	}
+	size := readRanges(t, &query, flags|timeseries.Binary, reads)
+	t.Mode().RestartIfLarge(size / timeseries.SampleBytes)
+	t.Reserve(size)
+	sources := make([][]gorilla.Sample, len(reads))
+	for i := range reads {
+		sources[i] = reads[i].samples()
+		if reverseLater {
+			slices.Reverse(sources[i])
+		}
+	}
+	return sources
 }
 
 // beginGroupReply writes all that precedes the samples of a group.

@@ -115,9 +115,9 @@ func (s *seriesSearch) lockMatches(keys [][]byte) []matchedSeries {
 // appendMatches locks the keys in one round, and appends those that hold a matching series.
 func (s *seriesSearch) appendMatches(matches []matchedSeries, keys [][]byte) []matchedSeries {
 	t, q := s.t, s.query
-	steps, cmd := t.Steps(len(keys)), t.Find("~tssummary")
+	steps, cmd, bounds := t.Steps(len(keys)), t.Find("~tssummary"), q.Range.AppendBounds(nil)
 	for i, key := range keys {
-		steps[i] = saga.Step{Cmd: cmd, Args: t.StepArgs(nil, key), Key: 1}
+		steps[i] = saga.Step{Cmd: cmd, Args: t.StepArgs(nil, key, bounds), Key: 1}
 	}
 	t.Do(steps)
 	for i, key := range keys {

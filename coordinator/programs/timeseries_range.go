@@ -115,9 +115,24 @@ type rangeRead struct {
 // values at most, which bounds the memory that has not been reserved yet.
 const maxSeriesPerRound, maxValuesPerRound = 1 << 10, 1 << 19
 
+// Without aggregation, all of that work becomes output. Rounds are then smaller, so that their buffers are reused. Long
+// series share a round with fewer others, because each slice decodes its first chunk again.
+const maxLongSeriesPerRound, maxSamplesPerRound = 1 << 5, 1 << 15
+
+// nextRound returns the first of the pending reads, and the number of values that they share.
+func nextRound(query *timeseries.Range, pending []*rangeRead) (round []*rangeRead, values int) {
+	series, values := maxSeriesPerRound, maxSamplesPerRound
+	if len(query.Funcs) > 0 {
+		values = maxValuesPerRound
+	} else if len(pending[0].cursor) > 0 {
+		series = maxLongSeriesPerRound
+	}
+	return pending[:min(len(pending), series)], values
+}
+
 // readRanges runs a query on several series. It leaves the event loop unless one short round is enough, and aborts the
-// call if the results together exceed the reply limit.
-func readRanges(t *saga.Tx, query *timeseries.Range, flags timeseries.RangeFlags, reads []rangeRead) {
+// call if the results together exceed the reply limit. It returns their size.
+func readRanges(t *saga.Tx, query *timeseries.Range, flags timeseries.RangeFlags, reads []rangeRead) (total int) {
 	if t.Out.Resp3() {
 		flags |= timeseries.RESP3
 	}
@@ -125,9 +140,13 @@ func readRanges(t *saga.Tx, query *timeseries.Range, flags timeseries.RangeFlags
 	for i := range reads {
 		pending[i] = &reads[i]
 	}
-	for total := 0; len(pending) > 0; {
-		round, mark := pending[:min(len(pending), maxSeriesPerRound)], t.Mark()
-		size := readSlices(t, query, flags, round)
+	for len(pending) > 0 {
+		round, values := nextRound(query, pending)
+		mark, perSlice := t.Mark(), t.Env().Chunks.MaxInline
+		if !t.Mode().Coordinated() {
+			values = perSlice
+		}
+		size := readSlices(t, query.AppendRequest(nil, flags, min(perSlice, values/len(round))), round)
 		total += size
 		t.CheckReplyLimit(total)
 		t.Reserve(size)
@@ -147,17 +166,12 @@ func readRanges(t *saga.Tx, query *timeseries.Range, flags timeseries.RangeFlags
 			t.DropReplies(mark)
 		}
 	}
+	return total
 }
 
 // readSlices reads the next slice of each series, and returns the size of their rows.
-func readSlices(t *saga.Tx, query *timeseries.Range, flags timeseries.RangeFlags, reads []*rangeRead) (size int) {
-	values := t.Env().Chunks.MaxInline
-	if t.Mode().Coordinated() {
-		values = min(values, maxValuesPerRound/len(reads))
-	} else {
-		values /= len(reads)
-	}
-	cmd, request, steps := t.Find(timeseries.RangeStep), query.AppendRequest(nil, flags, values), t.Steps(len(reads))
+func readSlices(t *saga.Tx, request []byte, reads []*rangeRead) (size int) {
+	cmd, steps := t.Find(timeseries.RangeStep), t.Steps(len(reads))
 	for i, r := range reads {
 		steps[i] = saga.Step{Cmd: cmd, Args: [][]byte{nil, r.key, request, r.latest, r.cursor}, Key: 1}
 		if len(r.cursor) > 0 {

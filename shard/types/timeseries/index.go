@@ -120,34 +120,43 @@ func (counts ChangeCounts) MayHaveNewMatch(earlier ChangeCounts) bool {
 	return true
 }
 
-// ~tssummary <key> replies with an encoded Summary, which is empty unless the key holds a series.
-var stepSummarySpec = step(886, "~tssummary", 2, command.ReadOnly)
+// ~tssummary <key> <bounds> replies with an encoded Summary, which is empty unless the key holds a series. The bounds
+// come from Range.AppendBounds.
+var stepSummarySpec = step(886, "~tssummary", 3, command.ReadOnly)
 
 func stepSummary(c *engine.Ctx) {
 	var labels, last []byte
+	work, bounds := 0, fields(c.Args[2])
 	if s, _ := lookup(c); s != nil {
+		work = s.Work(bounds.int(), bounds.int(), engine.InlineElements*samplesPerElement)
 		labels = appendLabels(make([]byte, 0, labelsBytes(s.Labels())), s.Labels())
 		if sample, ok := s.Last(); ok {
 			last = AppendSample(make([]byte, 0, SampleBytes), sample)
 		}
 	}
-	c.Out.Array(2)
+	c.Out.Array(3)
 	c.Out.Bulk(labels)
 	c.Out.Bulk(last)
+	c.Out.Int(int64(work / samplesPerElement))
 }
+
+// AppendBounds appends the argument of ~tssummary.
+func (r *Range) AppendBounds(dst []byte) []byte { return appendInt(appendInt(dst, r.From), r.To) }
 
 // Summary is what a query learns about a series when it locks the key.
 type Summary struct {
 	Labels []Label
 	Last   []byte // the encoded last sample, or empty if there is none
+	Work   int    // the cost of reading the range in elements, of which at most about engine.InlineElements are counted
 }
 
 // ParseSummary decodes the reply of ~tssummary, and estimates the memory of that reply and the result.
 func ParseSummary(encoded []byte) (s Summary, size int) {
 	_, rest := reply.Parse(encoded)
 	labels, rest := reply.Parse(rest)
-	last, _ := reply.Parse(rest)
+	last, rest := reply.Parse(rest)
+	work, _ := reply.Parse(rest)
 	s.Labels, _ = decodeLabels(labels.Bulk) // They come from a stored series, so they are valid.
-	s.Last = last.Bulk
+	s.Last, s.Work = last.Bulk, int(work.Int)
 	return s, len(encoded) + labelsBytes(s.Labels)
 }

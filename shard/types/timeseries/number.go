@@ -116,7 +116,7 @@ func appendValue(dst []byte, value float64) []byte {
 	case value < 1<<53 && value == float64(int64(value)):
 		return num.AppendInt(dst, int64(value))
 	case 1 < value && value < 1e16:
-		return strconv.AppendFloat(dst, value, 'f', -1, 64)
+		return appendFraction(dst, value)
 	case math.IsInf(value, 0):
 		return append(dst, "Infinity"...)
 	}
@@ -126,4 +126,19 @@ func appendValue(dst []byte, value float64) []byte {
 		start++ // The minus sign stays.
 	}
 	return append(dst[:start], bytes.TrimLeft(dst[start:], "+0")...)
+}
+
+// appendFraction appends the shortest decimal form of a value above 1. Most measurements have few decimal places, and
+// take a shortcut. That is exact, because different numbers of at most 15 digits never round to the same double.
+func appendFraction(dst []byte, value float64) []byte {
+	const scale = 10_000
+	scaled := int64(value*scale + 0.5)
+	if value >= 1e15/scale || float64(scaled)/scale != value {
+		return strconv.AppendFloat(dst, value, 'f', -1, 64)
+	}
+	dst = append(num.AppendInt(dst, scaled/scale), '.')
+	for rest := scaled % scale * 10; rest > 0; rest = rest % scale * 10 {
+		dst = append(dst, byte('0'+rest/scale))
+	}
+	return dst
 }

@@ -9,6 +9,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -260,4 +261,17 @@ func FuzzWriteArguments(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestFractionsHaveTheirShortestForm(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 100_000 {
+		divisor := math.Pow10(r.IntN(7))
+		value := (divisor + float64(r.Int64N(1<<r.IntN(53)))) / divisor
+		w := reply.Writer{Proto: reply.RESP2}
+		timeseries.WriteValue(&w, value)
+		if got, want := string(w.Buf), "+"+strconv.FormatFloat(value, 'f', -1, 64)+"\r\n"; got != want {
+			t.Fatalf("got %s, want %s", got, want)
+		}
+	}
 }
