@@ -15,6 +15,14 @@ func TestRedisModulesHaveNoAnomalies(t *testing.T) {
 	}
 }
 
+func TestRedisTimeSeriesHasNoAnomalies(t *testing.T) {
+	t.Parallel()
+	h := runWorkloads(t, target.StartRedis8WithModules(t).Addr, SeriesWorkloads(), 4000, faultyConn{})
+	for _, a := range h.Check(CheckOptions{}) {
+		t.Error(a)
+	}
+}
+
 // TestDefectsInModulesAreDetected makes a node appear defective, by replacing text in some of the requests.
 func TestDefectsInModulesAreDetected(t *testing.T) {
 	t.Parallel()
@@ -33,6 +41,8 @@ func TestDefectsInModulesAreDetected(t *testing.T) {
 		"CMS.MERGE is ignored":        {Sketches, "$9\r\nCMS.MERGE", "$6\r\nEXISTS", LostWrite},
 		"TDIGEST.MERGE is ignored":    {Sketches, "$13\r\nTDIGEST.MERGE", "$6\r\nEXISTS", LostWrite},
 		"CMS.INCRBY is applied twice": {Sketches, "\na\r\n$1\r\n1\r", "\na\r\n$1\r\n2\r", Duplicate},
+		"a rule computes nonsense":    {SeriesRegisters, "$3\r\nmax", "$5\r\ncount", Torn},
+		"a rule omits samples":        {Labels, "sum\r\n$1\r", "max\r\n$1\r", InvalidReply},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := runWorkloads(t, addr, []Workload{c.workload}, 500, faultyConn{from: c.from, to: c.to})

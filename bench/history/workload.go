@@ -54,9 +54,13 @@ const (
 	JSONRegisters Workload = "json-registers"
 	// Sketches uses the five probabilistic types as exact counters, and increments some of them by merging.
 	Sketches Workload = "sketches"
+	// SeriesRegisters is like Registers with TS.MADD, TS.MGET and TS.MRANGE. A rule writes one register of each group.
+	SeriesRegisters Workload = "series-registers"
+	// Labels renames, relabels and replaces time series, which queries by label must always find exactly once.
+	Labels Workload = "labels"
 )
 
-// ModuleKeyPrefix is the prefix of every key that ModuleWorkloads create.
+// ModuleKeyPrefix is the prefix of every key that ModuleWorkloads and SeriesWorkloads create.
 const ModuleKeyPrefix = "module-"
 
 // A generator produces the operations of a workload.
@@ -93,15 +97,22 @@ var workloads = map[Workload]generator{
 	Documents:      {turn: documentsTurn, read: readDocument},
 	JSONRegisters:  {turn: jsonRegistersTurn, read: readJSONValue},
 	Sketches:       {turn: sketchesTurn, read: readSketch},
+
+	SeriesRegisters: {turn: seriesRegistersTurn, setUp: createSeriesRegisters, audit: auditSeriesRegisters},
+	Labels:          {turn: labelsTurn, setUp: createRoles, audit: auditRoles},
 }
 
 // ModuleWorkloads returns the workloads for which redis-server needs RedisJSON and RedisBloom.
 func ModuleWorkloads() []Workload { return []Workload{Documents, JSONRegisters, Sketches} }
 
-// CoreWorkloads returns every workload except ModuleWorkloads, in alphabetical order.
+// SeriesWorkloads returns the workloads for which redis-server needs RedisTimeSeries. Like AllShards, they stop a
+// client whenever any shard is unavailable. They do not support CheckOptions.Lost.
+func SeriesWorkloads() []Workload { return []Workload{Labels, SeriesRegisters} }
+
+// CoreWorkloads returns every workload that needs no module, in alphabetical order.
 func CoreWorkloads() []Workload {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(workloads)), func(w Workload) bool {
-		return slices.Contains(ModuleWorkloads(), w)
+		return slices.Contains(ModuleWorkloads(), w) || slices.Contains(SeriesWorkloads(), w)
 	})
 }
 

@@ -75,6 +75,7 @@ var unasserted = map[string]string{
 	"time-series.md 2":       "TestCostOfSamples measures it",
 	"time-series.md 3":       describesCode,
 	"time-series.md 4":       describesCode,
+	"time-series.md 5":       "TestLabelIndexListsBothOutcomesOfATransaction checks it",
 	"users.md 2":             describesCode,
 	"users.md 3":             oneCondition,
 	"users.md 4":             oneCondition,

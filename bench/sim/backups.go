@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
 	"github.com/troupedb/troupe/shard/storage/rdb"
+	"github.com/troupedb/troupe/shard/types/timeseries"
 )
 
 // checkedPoints is the number of random restore points that a run with backups restores.
@@ -147,7 +148,7 @@ func (c *cluster) liveLedger() (map[string]string, error) {
 	return keys, err
 }
 
-// restoreLedger is like liveLedger for a restore point.
+// restoreLedger is like liveLedger for a restore point. It also checks the rule of history.Labels.
 func restoreLedger(a *archive.Archive, m *archive.Manifest) (map[string]string, error) {
 	ctx, keys := context.Background(), map[string]string{}
 	point, err := a.Download(ctx, m, archive.DownloadOptions{File: &objectstoretest.File{}})
@@ -155,6 +156,7 @@ func restoreLedger(a *archive.Archive, m *archive.Manifest) (map[string]string, 
 		return nil, err
 	}
 	var encoder rdb.Encoder
+	rule := ruleEnds{}
 	for i := range m.Ranges {
 		ks, err := point.Rebuild(ctx, i, shard.Makers())
 		if err != nil {
@@ -164,6 +166,9 @@ func restoreLedger(a *archive.Archive, m *archive.Manifest) (map[string]string, 
 			switch name, value := string(ks.Arena.Key(r)), ks.Arena.Val(r); {
 			case strings.HasPrefix(name, history.ModuleKeyPrefix):
 				keys[name] = payloadOf(&encoder, ks, r)
+				if series, ok := ks.Object(r).(*timeseries.Series); ok {
+					rule.add(series)
+				}
 			case !isLedgerKey(name):
 			case ks.IsInt(r):
 				keys[name] = strconv.FormatInt(int64(binary.LittleEndian.Uint64(value)), 10)
@@ -173,7 +178,7 @@ func restoreLedger(a *archive.Archive, m *archive.Manifest) (map[string]string, 
 		})
 		ks.Close()
 	}
-	return keys, nil
+	return keys, rule.check()
 }
 
 // payloadOf returns the reply of DUMP for record r.

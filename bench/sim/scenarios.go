@@ -103,7 +103,11 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = withModules(
+var Scenarios = withSeries(moduleScenarios,
+	"crashes", "partitions", "moves", "in-doubt", "restarts", "blackouts", "splits-and-crashes", "dense-crashes",
+	"backups-splits-on-disk", "standby-crashes")
+
+var moduleScenarios = withModules(
 	slices.Concat(denseScenarios, hotScenarios, gatherScenarios, slowScenarios, starvedScenarios, restartScenarios,
 		fullScenarios),
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/bench/history"
 	"github.com/troupedb/troupe/gateway/backup/standby"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/storage/archive"
@@ -39,6 +40,7 @@ type standbyCluster struct {
 	readers     sync.WaitGroup
 	stopReaders context.CancelFunc
 	reads       atomic.Int64 // those that have succeeded
+	sawRule     atomic.Bool  // see readRule
 }
 
 // startStandby creates a standby with other shards than c has, and injects its faults in the background.
@@ -69,6 +71,9 @@ func (c *cluster) startStandby(splits bool) *standbyCluster {
 	s.insist(s.running()[0], "TROUPE", "STANDBY", "START", "/archive")
 	for _, m := range s.machines {
 		s.readers.Go(func() { s.read(ctx, m) })
+		if slices.Contains(scenario.workloads, history.Labels) {
+			s.readers.Go(func() { s.readRule(ctx, m) })
+		}
 	}
 	// A standby without any point loads the newest, whose balances would not add up once the source has lost data.
 	if scenario.MayLoseData {
@@ -157,7 +162,7 @@ func (s *standbyCluster) failOver() {
 
 // checkPromotion compares a promoted standby with the archive, whose newest manifest before the promotion was last.
 func (s *standbyCluster) checkPromotion(a *archive.Archive, last *archive.Manifest, p standby.Promotion) error {
-	if s.reads.Load() == 0 {
+	if s.reads.Load() == 0 || slices.Contains(s.scenario.workloads, history.Labels) && !s.sawRule.Load() {
 		return errors.New("the standby has served no reads")
 	}
 	if _, err := s.command(s.running()[0], "TROUPE", "STANDBY", "COMPARE"); err != nil {
