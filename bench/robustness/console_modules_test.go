@@ -4,6 +4,7 @@ package robustness
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -79,4 +80,48 @@ func TestConsoleShowsSketches(t *testing.T) {
 	page.eval(`(s => { s.value = "TDIS-TYPE"; s.dispatchEvent(new Event("change")) })(
 		document.querySelector("#key-type"))`)
 	page.awaitText(".keys tbody tr:only-child", "t-digest")
+}
+
+func TestConsoleDrawsTimeSeries(t *testing.T) {
+	t.Parallel()
+	a := startCluster(t, 1).nodes[0]
+	a.mustRun("TS.CREATE load LABELS host é", "TS.CREATE hourly", "TS.CREATERULE load hourly AGGREGATION max 3600000",
+		"TS.CREATE empty", "TS.ADD nan 1 nan", "TS.ADD extreme 0 -1e299", "TS.ADD extreme 1 1e308",
+		"TS.ADD extreme 9223372036854775807 1")
+	add := []string{"TS.MADD"}
+	for i := range 20_000 {
+		value := 50 + 20*math.Sin(float64(i)/1000) + float64(i%7)
+		if i/1000 == 12 {
+			value = math.NaN()
+		}
+		add = append(add, "load", fmt.Sprint(1767225600000+1000*i), fmt.Sprint(value))
+	}
+	a.mustDo(add...)
+	page := openTab(t, a.consoleURL())
+	page.showKey("load", "maximum of every 39,999 ms")
+	for _, text := range []string{"20,000 samples", "host\té", "max of every 3,600,000 ms"} {
+		page.awaitText(".key-value", text)
+	}
+	for _, width := range []int64{390, 1440} {
+		page.do(chromedp.EmulateViewport(width, 900))
+		page.checkLayout(fmt.Sprint("series-", width))
+	}
+	page.eval(`(area => {
+		const { x, y } = area.getBoundingClientRect()
+		for (const [type, dx] of [["mouseenter", 50], ["mousedown", 50], ["mousemove", 60], ["mouseup", 60]])
+			area.dispatchEvent(new MouseEvent(type, { clientX: x + dx, clientY: y + 9, movementX: 1, bubbles: true }))
+	})(document.querySelector(".series-chart .u-over"))`)
+	page.awaitText(".key-value [role=status]", "samples. Drag")
+	page.click(".key-value p button", "Show all")
+	page.click(".key-value .key-link", "hourly")
+	page.awaitText(".key-value", "Source\tload")
+
+	page.showKey("nan", "1 sample.")
+	page.showKey("extreme", "9223372036854775807")
+	page.checkLayout("series-extreme")
+	page.showKey("empty", "no values")
+	page.click("#lock", "Read-only")
+	page.submit("[name=Value]", "7")
+	page.awaitText(".key-value [role=status]", "1 sample.")
+	page.checkLayout("series-single")
 }

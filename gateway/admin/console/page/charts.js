@@ -3,7 +3,7 @@ import { computed, signal } from '@preact/signals'
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
 import { view, history, chartedNode, chartedSecond, darkMode, selectedRange, navigate } from './state.js'
-import { chartFont, themeColor } from './components.js'
+import { chartFont, mountPlot, themeColor } from './components.js'
 import {
   formatBytes, formatLatency, formatMillis, formatPercent, formatRate, formatTime, formatTimeOrDate,
 } from './format.js'
@@ -212,15 +212,9 @@ function plotOptions(chart, lineCount) {
 function Plot({ chart, data }) {
   const container = useRef(), plot = useRef(), lines = chart.lines(data)
   useLayoutEffect(() => {
-    const size = () => ({ width: container.current.clientWidth, height: container.current.clientHeight })
-    const options = { ...plotOptions(chart, lines.length), ...size() }
-    plot.current = new uPlot(options, [data.times, ...lines], container.current)
-    const observer = new ResizeObserver(() => container.current && plot.current.setSize(size()))
-    observer.observe(container.current)
-    return () => {
-      observer.disconnect()
-      plot.current.destroy()
-    }
+    const mounted = mountPlot(container.current, plotOptions(chart, lines.length), [data.times, ...lines])
+    plot.current = mounted.plot
+    return mounted.unmount
   }, [darkMode.value, lines.length])
   useEffect(() => { plot.current.setData([data.times, ...lines]) }, [data])
   return html`<div class="plot" ref=${container} onPointerLeave=${() => { hoveredIndex.value = -1 }}></div>`

@@ -18,6 +18,19 @@ export const onEnter = submit => event => { if (event.key == 'Enter') submit(eve
 export const themeColor = name => getComputedStyle(document.documentElement).getPropertyValue('--' + name).trim()
 export const chartFont = () => '12px ' + getComputedStyle(document.body).fontFamily
 
+// mountPlot creates a plot that fills container until unmount is called.
+export function mountPlot(container, options, data) {
+  const size = () => ({ width: container.clientWidth, height: container.clientHeight })
+  const plot = new uPlot({ ...options, ...size() }, data, container)
+  const observer = new ResizeObserver(() => plot.setSize(size()))
+  observer.observe(container)
+  const unmount = () => {
+    observer.disconnect()
+    plot.destroy()
+  }
+  return { plot, unmount }
+}
+
 // ScreenHeader shows a screen's one-sentence summary. Its children are the screen's controls.
 export const ScreenHeader = ({ summary, hint, children }) => html`
   <div class="screen-header"><h2>${summary}</h2><span class="muted">${hint}</span>${children}</div>`

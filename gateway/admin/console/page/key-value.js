@@ -9,6 +9,7 @@ import { formatBytes, formatCount, plural } from './format.js'
 import { Choice, Failure, Form, LinkButton, Pager, Value, formatTTL, useAction, useLoad } from './key-controls.js'
 import { Document } from './key-json.js'
 import { confirmEdit, edit, read, readReplies, valueOf, withShrinkingCount } from './key-requests.js'
+import { SERIES, Series } from './key-series.js'
 import { SKETCHES, Sketch } from './key-sketches.js'
 import { ConsumerGroups } from './key-streams.js'
 import { COLLECTIONS, COORDINATES, TTLForm } from './key-types.js'
@@ -20,6 +21,7 @@ const PAGE_BYTES = 4 << 20 // A page has fewer elements if their average size wo
 
 export const TYPES = {
   string: { sizeCommand: 'STRLEN', unit: ['byte'] }, ...COLLECTIONS, 'ReJSON-RL': { label: 'JSON' }, ...SKETCHES,
+  'TSDB-TYPE': SERIES,
 }
 
 // typeLabel returns the name under which a reply of TYPE is shown.
@@ -190,6 +192,7 @@ const VIEWS = {
   zset: { Scores: Elements, Coordinates: ({ of: key }) => html`<${Collection} of=${key} type=${COORDINATES}/>` },
   stream: { Entries: Elements, 'Consumer groups': ConsumerGroups },
   'ReJSON-RL': { Document },
+  'TSDB-TYPE': { Series },
   ...Object.fromEntries(Object.keys(SKETCHES).map(type => [type, { Sketch }])),
 }
 
