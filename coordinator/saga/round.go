@@ -20,6 +20,8 @@ type round struct {
 	dest      *reply.Writer  // receives the replies; nil discards them
 	locations []stepLocation // one for each step
 	known     knownLocks     // empty except in the first round
+	// firstSequence is the engine.SagaStep.Sequence of the first step.
+	firstSequence uint64
 }
 
 // stepLocation records where a step is sent.
@@ -84,10 +86,11 @@ func (c *Coordinator) enlist(steps []Step, dest *reply.Writer) bool {
 		c.fail(ErrUnsupported)
 		return false
 	}
-	c.tally.steps += int64(len(steps))
-	c.tally.rounds++
 	r := &c.round
 	*r = round{steps: steps, dest: dest, locations: slices.Grow(r.locations[:0], len(steps)), known: c.unlocked}
+	r.firstSequence = uint64(c.tally.steps) + 1
+	c.tally.steps += int64(len(steps))
+	c.tally.rounds++
 	c.unlocked = knownLocks{}
 	for i := range steps {
 		s := &steps[i]
@@ -122,16 +125,16 @@ func (c *Coordinator) fillRound(req *engine.SagaRequest, to topology.MemberNumbe
 		if loc := &r.locations[i]; loc.primary == to {
 			w := c.attempt.Work(int(loc.shard))
 			loc.index = int32(len(w.Steps))
-			w.Steps = append(w.Steps, c.stepFor(&r.steps[i]))
+			w.Steps = append(w.Steps, c.stepFor(&r.steps[i], r.firstSequence+uint64(i)))
 		}
 	}
 	c.lockKnown(to)
 }
 
-func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
+func (c *Coordinator) stepFor(s *Step, sequence uint64) engine.SagaStep {
 	return engine.SagaStep{
 		Cmd: s.Cmd, DB: c.run.tx.DB, Key: s.Key, Args: s.Args, Each: s.Each, Wait: s.Wait, Position: s.Position,
-		Client: c.run.tx.clientOf(s), Seed: s.seed, Expect: s.expect,
+		Client: c.run.tx.clientOf(s), Seed: s.seed, Sequence: sequence, Expect: s.expect,
 	}
 }
 

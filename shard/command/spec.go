@@ -117,6 +117,9 @@ const (
 	// ReadsIndex marks steps without a key that read only an index of the shard, and that tolerate the uncommitted
 	// changes in it. They take the lock locks.Intent instead of the lock on all keys.
 	ReadsIndex
+	// Sequenced marks steps whose commands, on a downstream server, depend on keys in other shards. Such a step and all
+	// later ones on its shard are sent after all earlier steps of their transaction.
+	Sequenced
 )
 
 // ExecName is the name of the internal command that runs the commands of a transaction.

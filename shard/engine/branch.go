@@ -423,6 +423,9 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 		r.MaxElements = e.yielded.maxElements()
 	}
 	e.noteExpiries(s)
+	if e.outbox.feed != nil && s.IsSequenced() {
+		e.outbox.feed.SetSequence(s.Sequence)
+	}
 	if s.Each != nil {
 		e.StepEach(r, s.Each, &b.journal)
 		return

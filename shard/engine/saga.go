@@ -127,8 +127,12 @@ type SagaStep struct {
 	Position uint64
 	Client   Client // see Request.Client
 	Seed     uint64 // see Request.Seed; only for a Nondeterministic command
+	Sequence uint64 // increases with each step of the saga; only for a Sequenced command
 	Expect   Expectation
 }
+
+// IsSequenced reports whether the step has a Sequence.
+func (s *SagaStep) IsSequenced() bool { return s.Wait == nil && s.Cmd.Flags&command.Sequenced != 0 }
 
 // readsIndex reports whether the step needs only the lock locks.Intent.
 func (s *SagaStep) readsIndex() bool { return s.Key == 0 && s.Cmd.Flags&command.ReadsIndex != 0 }

@@ -45,6 +45,7 @@ const (
 	removal     // deletes what has expired or been evicted; removals alone need no MULTI
 	undone      // the command was rolled back and is skipped
 	requirement // not a command; its arguments hold a Requirement's two versions, a byte each, and its modules
+	sequence    // not a command; its argument is that of Shard.SetSequence
 )
 
 type entry struct {
@@ -62,7 +63,8 @@ type command struct {
 	shard, node int
 	number      uint64
 	text        []byte
-	phase       int // see sortCommands
+	phase       int    // see sortCommands
+	sequence    uint64 // see Shard.SetSequence
 }
 
 var errMalformed = errors.New("received a malformed feed from a node")

@@ -150,3 +150,34 @@ func TestUnpropagatedChangeBreaksTheStream(t *testing.T) {
 		t.Errorf("a change without a command: %v", err)
 	}
 }
+
+func TestSequencesOrderCommandsAcrossNodes(t *testing.T) {
+	sim, id := newMergeSim(t, 2), Saga{ID: 1}
+	var want []string
+	for i, step := range []struct {
+		node      int
+		sequenced bool
+	}{{1, false}, {0, true}, {1, true}, {1, false}, {0, true}, {0, false}} {
+		s := sim.shards[step.node]
+		s.BeginSagaTask()
+		if step.sequenced {
+			s.SetSequence(uint64(i))
+		}
+		want = append(want, strconv.Itoa(i))
+		s.Add(Plain, 0, want[i])
+		s.EndSagaTask(id, false)
+	}
+	feeds := make([][]byte, len(sim.shards))
+	for node, s := range sim.shards {
+		s.EndSaga(id, true)
+		feeds[node], _ = sim.readers[node].Drain()
+	}
+	m := NewMerger(2, 2)
+	if _, err := m.Round(feeds); err != nil {
+		t.Fatal(err)
+	}
+	stream, err := m.Round(nil)
+	if got := commandNames(stream); !slices.Equal(got, slices.Concat([]string{"MULTI"}, want, []string{"EXEC"})) {
+		t.Errorf("the stream has %v, error %v", got, err)
+	}
+}

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"encoding/binary"
 	"errors"
 	"math"
 
@@ -141,6 +142,10 @@ func (s *Shard) BeginSagaTask() {
 	s.Flush()
 	s.inSaga = true
 }
+
+// SetSequence gives a number to the saga's subsequent commands on the shard, by which they are ordered among those of
+// other shards. Until the first call, the number is 0. It must not decrease.
+func (s *Shard) SetSequence(n uint64) { s.Add(sequence, 0, "", binary.AppendUvarint(nil, n)) }
 
 // EndSagaTask adds the commands collected since BeginSagaTask to the feed. readOnly means that the saga writes on no
 // shard. Any other saga gets an entry even if there are no commands.

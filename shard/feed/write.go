@@ -3,6 +3,7 @@ package feed
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -23,7 +24,7 @@ type writer struct {
 }
 
 func (w *writer) transaction(list []command) {
-	if list = mergeCommands(w.sortCommands(w.takeRequirements(list))); len(list) == 0 {
+	if list = mergeCommands(w.sortCommands(takeSequences(w.takeRequirements(list)))); len(list) == 0 {
 		return
 	}
 	multi := len(list) > 1 && slices.ContainsFunc(list, func(c command) bool { return c.flag != removal })
@@ -61,6 +62,24 @@ func (w *writer) takeRequirements(list []command) []command {
 	})
 }
 
+// takeSequences removes the sequence numbers from list, and gives each to the subsequent commands of its shard.
+func takeSequences(list []command) []command {
+	isSequence := func(c command) bool { return c.flag == sequence }
+	if !slices.ContainsFunc(list, isSequence) {
+		return list
+	}
+	byShard := map[int]uint64{}
+	for i, c := range list {
+		if isSequence(c) {
+			_, _, args := splitCommand(c.text)
+			n, _ := reply.Parse(args)
+			byShard[c.shard], _ = binary.Uvarint(n.Bulk)
+		}
+		list[i].sequence = byShard[c.shard]
+	}
+	return slices.DeleteFunc(list, isSequence)
+}
+
 func (w *writer) selectDB(db uint8) {
 	if w.db != int(db) {
 		w.db, w.stream = int(db), AppendCommand(w.stream, "SELECT", num.AppendInt(nil, int64(db)))
@@ -69,7 +88,7 @@ func (w *writer) selectDB(db uint8) {
 
 // sortCommands sorts the commands of a transaction and keeps a single instance of each AllShards command. AllShards
 // commands divide the transaction into phases. Within a phase, commands from different nodes affect different keys, so
-// their relative order does not matter.
+// their relative order matters only if they have sequence numbers.
 func (w *writer) sortCommands(list []command) []command {
 	if slices.ContainsFunc(list, func(c command) bool { return c.flag == AllShards }) {
 		counts := map[int]int{} // AllShards commands seen, by shard
@@ -89,7 +108,8 @@ func (w *writer) sortCommands(list []command) []command {
 		list = slices.DeleteFunc(list, func(c command) bool { return c.flag == AllShards && c.shard != 0 })
 	}
 	slices.SortFunc(list, func(a, b command) int {
-		return cmp.Or(a.phase-b.phase, a.node-b.node, cmp.Compare(a.number, b.number))
+		return cmp.Or(a.phase-b.phase, cmp.Compare(a.sequence, b.sequence), a.node-b.node,
+			cmp.Compare(a.number, b.number))
 	})
 	return list
 }

@@ -132,6 +132,9 @@ func appendStep(dst []byte, s *engine.SagaStep) []byte {
 	if hasSeed(s) {
 		dst = binary.AppendUvarint(dst, s.Seed)
 	}
+	if s.IsSequenced() {
+		dst = binary.AppendUvarint(dst, s.Sequence)
+	}
 	dst = append(dst, byte(s.DB))
 	dst = binary.AppendUvarint(dst, uint64(s.Key))
 	return appendArgs(dst, s.Args)
@@ -297,6 +300,9 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	}
 	if hasSeed(s) {
 		s.Seed = r.uint()
+	}
+	if s.IsSequenced() {
+		s.Sequence = r.uint()
 	}
 	s.DB = int(r.db())
 	s.Key = r.upTo(1 << 30)
