@@ -17,8 +17,32 @@ type rdbReader struct {
 	name, val []byte
 }
 
+// The versions that have changed the format. The module's releases 1.0, 1.2, 1.4, 1.6, 1.8, 1.12 and 8.6 write the
+// versions 0, 1, 2, 5, 7, 8 and 9.
+const (
+	withEncoding        = 1
+	withChunks          = 2 // also the last sample and the source; until then, a chunk's size is in samples
+	withDuplicatePolicy = 3 // also "is empty" in the state of first, last, sum and count
+	withOverflow        = 4
+	withAlignment       = 6 // also drops a string from the state of min, max and range
+	withBareValues      = 7 // only first keeps "is empty"
+	withIgnore          = 8
+	withNaN             = 9 // adds "has samples"
+)
+
+// has reports whether the value has at least the given version.
+func (r *rdbReader) has(version int) bool { return int(r.ModuleVersion) >= version }
+
+// numberSince reads a number that was added in the given version, or returns the default for an earlier one.
+func (r *rdbReader) numberSince(version int, byDefault uint64) uint64 {
+	if !r.has(version) {
+		return byDefault
+	}
+	return r.ModuleNumber()
+}
+
 func readRDB(d *codec.Decoder) {
-	if d.ModuleVersion != moduleVersion {
+	if d.ModuleVersion > moduleVersion {
 		d.FailModuleVersion()
 		return
 	}
@@ -28,13 +52,18 @@ func readRDB(d *codec.Decoder) {
 	r.readLabels()
 	r.readRules()
 	for count := d.ModuleNumber(); count > 0 && d.Err() == nil; count-- {
-		if r.uncompressed {
+		switch {
+		case !r.has(withChunks):
+			r.readSample()
+		case r.uncompressed:
+			r.endChunk()
 			r.readUncompressed()
-		} else {
+		default:
+			r.endChunk()
 			r.readCompressed()
 		}
-		r.endChunk()
 	}
+	r.endChunk()
 	if d.Length() != codec.ModuleEnd {
 		d.Fail("unexpected items after a time series")
 	}
@@ -67,18 +96,27 @@ func (r *rdbReader) put(name, val []byte, overhead int) {
 func (r *rdbReader) readSettings() {
 	r.ModuleText() // the key
 	r.retention = r.number("retention", math.MaxInt64)
+	size := r.ModuleNumber()
+	r.uncompressed = r.numberSince(withEncoding, rdbUncompressed)&rdbUncompressed != 0
+	if r.has(withChunks) {
+		r.skip(1)
+		r.ModuleDouble() // the last value
+		r.skip(1)
+	} else {
+		size *= SampleBytes
+	}
 	// Early releases of the module accepted any size.
-	r.chunkSize = int32(min(max(r.ModuleNumber(), MinChunkSize), MaxChunkSize))
-	r.uncompressed = r.ModuleNumber()&rdbUncompressed != 0
-	r.skip(1)
-	r.ModuleDouble() // the last value
-	r.skip(1)
-	r.duplicates = duplicatePolicy(r.number("duplicate policy", int64(keepSum)))
-	hasSource := r.ModuleNumber() != 0
+	r.chunkSize = int32(min(max(size, MinChunkSize), MaxChunkSize))
+	if r.has(withDuplicatePolicy) {
+		r.duplicates = duplicatePolicy(r.number("duplicate policy", int64(keepSum)))
+	}
+	hasSource := r.numberSince(withChunks, 0) != 0
 	if hasSource {
 		r.put(sourceName, r.ModuleText(), 0)
 	}
-	r.ignoreTime, r.ignoreValue = int64(r.ModuleNumber()), r.ModuleDouble()
+	if r.has(withIgnore) {
+		r.ignoreTime, r.ignoreValue = int64(r.ModuleNumber()), r.ModuleDouble()
+	}
 	if !r.valid() {
 		r.Fail("a time series has invalid options")
 	}
@@ -99,6 +137,14 @@ func (r *rdbReader) readLabels() {
 	if len(labels) > 0 {
 		r.put(labelsName, appendLabels(nil, labels), size)
 	}
+}
+
+// readSample reads one sample of a version without chunks.
+func (r *rdbReader) readSample() {
+	if r.sizeOf(&r.chunk.State) >= r.fullSize() {
+		r.endChunk()
+	}
+	r.add(gorilla.Sample{Time: int64(r.ModuleNumber()), Value: r.ModuleDouble()})
 }
 
 func (r *rdbReader) readUncompressed() {

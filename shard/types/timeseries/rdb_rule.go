@@ -50,9 +50,9 @@ func (w *rdbWriter) rule(r *rule) {
 func (r *rdbReader) readRules() {
 	for number := range r.number("number of rules", MaxRules) {
 		read := rule{destination: copyKey(r.ModuleText())}
-		read.Duration, read.Align = int64(r.ModuleNumber()), int64(r.ModuleNumber())
+		read.Duration, read.Align = int64(r.ModuleNumber()), int64(r.numberSince(withAlignment, 0))
 		read.Func, read.start = aggregate.Func(r.number("function", math.MaxUint8)), int64(r.ModuleNumber())
-		read.Count = min(r.ModuleNumber(), 1)
+		read.Count = min(r.numberSince(withNaN, 1), 1)
 		r.readBucket(&read.ruleBucket)
 		if read.start == noBucket {
 			read.Accumulator = aggregate.Accumulator{Func: read.Func}
@@ -68,11 +68,15 @@ func (r *rdbReader) readBucket(b *ruleBucket) {
 	switch b.Func {
 	case aggregate.Min, aggregate.Max, aggregate.Range:
 		b.Max, b.Min = r.ModuleDouble(), r.ModuleDouble()
+		if !r.has(withAlignment) {
+			r.ModuleText()
+		}
 	case aggregate.First:
 		b.Value = r.ModuleDouble()
-		r.skip(1)
+		r.numberSince(withDuplicatePolicy, 0)
 	case aggregate.Avg:
-		b.Value, b.Count, b.Overflowed = r.ModuleDouble(), uint64(r.ModuleDouble()), r.ModuleNumber() != 0
+		b.Value, b.Count = r.ModuleDouble(), uint64(r.ModuleDouble())
+		b.Overflowed = r.numberSince(withOverflow, 0) != 0
 	case aggregate.StdP, aggregate.StdS, aggregate.VarP, aggregate.VarS:
 		b.Value, b.Squares, b.Count = r.ModuleDouble(), r.ModuleDouble(), r.ModuleNumber()
 	case aggregate.TWA:
@@ -84,8 +88,17 @@ func (r *rdbReader) readBucket(b *ruleBucket) {
 			b.From = uint64(b.start)
 		}
 	case aggregate.Count, aggregate.CountNaN, aggregate.CountAll:
-		b.Count = uint64(r.ModuleDouble())
+		b.Count = uint64(r.readValue())
 	default:
-		b.Value = r.ModuleDouble()
+		b.Value = r.readValue()
 	}
+}
+
+// readValue reads the state of sum, last or count.
+func (r *rdbReader) readValue() float64 {
+	value := r.ModuleDouble()
+	if !r.has(withBareValues) {
+		r.numberSince(withDuplicatePolicy, 0)
+	}
+	return value
 }
