@@ -258,7 +258,7 @@ const modulesVersion = target.Redis8Version + "-modules"
 
 var keySpecFlags = regexp.MustCompile(`flags=\S* `)
 
-// moduleSpecs returns the commands of RedisJSON and RedisBloom. It omits the flags of their keys, because the modules
+// moduleSpecs returns the commands of the loadable modules. It omits the flags of their keys, because the modules
 // do not declare which permissions those need.
 func moduleSpecs(all map[string]commandSpec) map[string]commandSpec {
 	specs := map[string]commandSpec{}

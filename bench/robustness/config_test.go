@@ -181,7 +181,8 @@ func TestEveryDirective(t *testing.T) {
 func TestBuiltInModulesAreNotLoaded(t *testing.T) {
 	t.Parallel()
 	p := launch(t, configFileEnv,
-		writeFile(t, t.TempDir(), "a.conf", "port 0\nloadmodule /lib/rejson.so\nloadmodule redisbloom.so"))
+		writeFile(t, t.TempDir(), "a.conf", "port 0\nloadmodule /lib/rejson.so\nloadmodule redisbloom.so\n"+
+			"loadmodule redistimeseries.so"))
 	p.addr(t)
 	eventually(t, "the note", func() bool {
 		return strings.Contains(p.stdout.String()+p.stderr.String(), "redisbloom.so is not loaded")
@@ -191,15 +192,16 @@ func TestBuiltInModulesAreNotLoaded(t *testing.T) {
 func TestInvalidConfigPreventsStartup(t *testing.T) {
 	t.Parallel()
 	for line, wantText := range map[string]string{
-		"loadmodule x.so":                         "cannot load modules",
-		"loadmodule redisbloom.so ERROR_RATE 0.1": "bf-error-rate",
-		`rename-command FLUSHALL ""`:              "-flushall",
-		"requirepas secret":                       "did you mean requirepass?",
-		"requirepass a # b":                       "expected one value",
-		"databases 32":                            "between 1 and 16",
-		"maxmemory much":                          "such as 2gb",
-		"requirepass-file /dev/null":              "is empty",
-		"logfile /dev/null/log":                   "not a directory",
+		"loadmodule x.so":                                  "cannot load modules",
+		"loadmodule redisbloom.so ERROR_RATE 0.1":          "bf-error-rate",
+		"loadmodule redistimeseries.so RETENTION_POLICY 9": "ts-retention-policy",
+		`rename-command FLUSHALL ""`:                       "-flushall",
+		"requirepas secret":                                "did you mean requirepass?",
+		"requirepass a # b":                                "expected one value",
+		"databases 32":                                     "between 1 and 16",
+		"maxmemory much":                                   "such as 2gb",
+		"requirepass-file /dev/null":                       "is empty",
+		"logfile /dev/null/log":                            "not a directory",
 	} {
 		expectStartupError(t, nil, []string{writeFile(t, t.TempDir(), "a.conf", "port 0\n"+line)}, "a.conf:2", wantText)
 	}

@@ -22,7 +22,9 @@ var (
 )
 
 // Modules returns all modules.
-func Modules() []*ModuleSpec { return []*ModuleSpec{VectorSetModule, JSONModule, BloomModule} }
+func Modules() []*ModuleSpec {
+	return []*ModuleSpec{VectorSetModule, JSONModule, BloomModule, TimeSeriesModule}
+}
 
 // missingModules maps the command prefixes of the other modules that ship with Redis 8 to what those provide.
 var missingModules = map[string]string{"ft": "search", "_ft": "search", "search": "search"}

@@ -42,7 +42,8 @@ func StartRedis8(t testing.TB, args ...string) *Server {
 	return StartServer(t, serverFromEnv(t, Redis8Env, "8.8"), args...)
 }
 
-// ModulesEnv names the variable that lists the files of RedisJSON and RedisBloom 8.8.0, separated like PATH.
+// ModulesEnv names the variable that lists the files of RedisJSON, RedisBloom and RedisTimeSeries 8.8.0, separated like
+// PATH.
 const ModulesEnv = "TROUPE_REDIS8_MODULES"
 
 // StartRedis8WithModules is like StartRedis8, and loads the modules in ModulesEnv. If there are none, it skips the test

@@ -23,8 +23,9 @@ import (
 
 // unsafeToIgnore lists the unsupported directives that prevent startup, each with advice on what to do instead.
 var unsafeToIgnore = map[string]string{
-	"loadmodule": "Troupe cannot load modules, but has JSON and the probabilistic types built in; replace their " +
-		"arguments with settings such as bf-error-rate, and remove any other module that no client needs",
+	"loadmodule": "Troupe cannot load modules, but has JSON, time series and the probabilistic types built in; " +
+		"replace their arguments with settings such as bf-error-rate and ts-retention-policy, and remove any " +
+		"other module that no client needs",
 	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on " +
 		">PASSWORD ~* &* +@all -flushall`",
 	"sentinel": "Troupe does not need Sentinel and serves Sentinel clients itself; use a redis-server " +
@@ -32,7 +33,7 @@ var unsafeToIgnore = map[string]string{
 }
 
 // builtInModules lists the usual file names of the modules whose commands Troupe has.
-var builtInModules = []string{"rejson.so", "librejson.so", "redisbloom.so"}
+var builtInModules = []string{"rejson.so", "librejson.so", "redisbloom.so", "redistimeseries.so"}
 
 // loadsBuiltInModule reports whether d is a loadmodule line that is safe to ignore. A module's arguments would not be.
 func loadsBuiltInModule(d *conf.Directive) bool {
