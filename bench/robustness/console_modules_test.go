@@ -114,7 +114,7 @@ func TestConsoleDrawsTimeSeries(t *testing.T) {
 	page.awaitText(".key-value [role=status]", "samples. Drag")
 	page.click(".key-value p button", "Show all")
 	page.click(".key-value .key-link", "hourly")
-	page.awaitText(".key-value", "Source\tload")
+	page.awaitText(".key-value .key-link", "load")
 
 	page.showKey("nan", "1 sample.")
 	page.showKey("extreme", "9223372036854775807")

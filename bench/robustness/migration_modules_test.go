@@ -96,6 +96,7 @@ var moduleReads = map[string]string{
 	"CMSk-TYPE": "CMS.INFO @|CMS.QUERY @ a b c absent",
 	"TopK-TYPE": "TOPK.INFO @|TOPK.LIST @ WITHCOUNT|TOPK.COUNT @ a b c absent",
 	"TDIS-TYPE": "TDIGEST.BYRANK @ 0 1 2 3 4 5",
+	"TSDB-TYPE": "TS.RANGE @ - +|TS.GET @ LATEST",
 }
 
 // readModules is like readAll for the types of moduleReads.
@@ -104,7 +105,11 @@ func readModules(t *testing.T, addr string) map[string]string {
 	all := map[string]string{}
 	for _, name := range mustDoAt(t, addr, "KEYS", "*").Elems {
 		key := string(name.Text)
-		reads := "PEXPIRETIME @|" + moduleReads[string(mustDoAt(t, addr, "TYPE", key).Text)]
+		keyType := string(mustDoAt(t, addr, "TYPE", key).Text)
+		if keyType == "TSDB-TYPE" {
+			all[key] = describeSeries(t, addr, key) + "\n"
+		}
+		reads := "PEXPIRETIME @|" + moduleReads[keyType]
 		for _, args := range splitCommands(strings.ReplaceAll(reads, "@", key)) {
 			all[key] += quoteReply(mustDoAt(t, addr, args...)) + "\n"
 		}
@@ -120,7 +125,7 @@ func TestModuleTypesSurvive(t *testing.T) {
 	c := startWithDirs(t, 2, "--shards", "2", "--auto-split", "no", "--backup-url", archive,
 		"--backup-interval", "200ms")
 	a := c.nodes[0]
-	writeModules(t, a.addr(), moduleValues+"|"+moduleWrites)
+	writeModules(t, a.addr(), moduleValues+"|"+moduleWrites+"|"+seriesValues+"|"+seriesWrites)
 	copyFilter(t, a.addr(), "CF", "cuckoo")
 	fillLargeModules(t, a.addr())
 	want := readModules(t, a.addr())
@@ -134,6 +139,11 @@ func TestModuleTypesSurvive(t *testing.T) {
 	a.mustDo("SAVE")
 	troupeImport(t, other.addr(), 0, "Imported", filepath.Join(a.dir, "dump.rdb"), "--yes")
 	expectEntries(t, "RDB file", readModules(t, other.addr()), want)
+
+	host, port, _ := net.SplitHostPort(other.addr())
+	other.mustDo("DEL", "ts:plain")
+	a.mustDo("MIGRATE", host, port, "ts:plain", "0", "10000", "COPY")
+	expectEntries(t, "MIGRATE", readModules(t, other.addr()), want)
 
 	c.splitBothWays(0)
 	expectEntries(t, "split", readModules(t, a.addr()), want)
@@ -227,6 +237,7 @@ func TestDownstreamLacksModule(t *testing.T) {
 	t.Parallel()
 	for write, module := range map[string]string{
 		"JSON.SET k $ 1": "ReJSON", "JSON.MSET k $ 1 other $ 2": "ReJSON", "BF.ADD k a": "bf",
+		"TS.ADD k 1 1": "timeseries",
 	} {
 		t.Run(write, func(t *testing.T) {
 			t.Parallel()

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,20 +19,22 @@ import (
 )
 
 var recordModules = flag.Bool("migration.record", false,
-	"record "+recordingFile+" from Redis with the modules in "+target.ModulesEnv)
+	"record the sources in testdata from Redis with the modules in "+target.ModulesEnv)
 
-const (
-	// recordingFile has a quoted request and its quoted reply on each line.
-	recordingFile = "testdata/modules_source.txt"
-	// fullSync is the request whose reply is a snapshot of moduleValues, followed by the stream of moduleWrites.
-	fullSync = "PSYNC ? -1"
-)
+// fullSync is the request whose reply is a snapshot, followed by the stream of later writes.
+const fullSync = "PSYNC ? -1"
 
 // TestImportOfModules imports and checks the recorded data of a server with RedisJSON and RedisBloom.
 func TestImportOfModules(t *testing.T) {
 	t.Parallel()
-	source, node := loadRecording(t), startNode(t).Addr
-	addr := source.listen("")
+	source := loadRecording(t, "modules_source.txt", func(addr string) {
+		writeModules(t, addr, moduleValues)
+		fillSingleObservations(t, addr)
+	}, func(addr string) {
+		writeModules(t, addr, moduleWrites+"|"+singleObservationWrites)
+		copyFilter(t, addr, "BF", "bloom")
+	})
+	node, addr := startNode(t).Addr, source.listen("")
 	if out := troupeImport(t, node, 0, "top-k lists", "redis://"+addr, "--yes"); strings.Contains(out, "settings") {
 		t.Errorf("equal settings caused a warning:\n%s", out)
 	}
@@ -70,20 +73,22 @@ func TestImportOfModules(t *testing.T) {
 // package has the modules, so most machines cannot run that server.
 type recording struct {
 	t       *testing.T
+	path    string // of a file that has a quoted request and its quoted reply on each line
 	mu      sync.Mutex
 	replies map[string]string // in RESP, by the words of the request
 	server  *client.Conn      // answers new requests; nil without -migration.record
 }
 
-func loadRecording(t *testing.T) *recording {
-	r := &recording{t: t, replies: map[string]string{}}
+// loadRecording reads a file in testdata, or starts to record it. before and after are as for recordFullSync.
+func loadRecording(t *testing.T, file string, before, after func(addr string)) *recording {
+	r := &recording{t: t, path: filepath.Join("testdata", file), replies: map[string]string{}}
 	if *recordModules {
 		addr := target.StartRedis8WithModules(t, "--repl-diskless-sync", "no", "--repl-ping-replica-period", "999").Addr
-		r.replies[fullSync], r.server = recordFullSync(t, addr), dial(t, addr)
+		r.replies[fullSync], r.server = recordFullSync(t, addr, before, after), dial(t, addr)
 		t.Cleanup(r.save)
 		return r
 	}
-	text, err := os.ReadFile(recordingFile)
+	text, err := os.ReadFile(r.path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,13 +102,11 @@ func loadRecording(t *testing.T) *recording {
 	return r
 }
 
-// recordFullSync writes to a server, and returns the bytes that it sends to a replica meanwhile.
-func recordFullSync(t *testing.T, addr string) string {
-	writeModules(t, addr, moduleValues)
-	fillSingleObservations(t, addr)
+// recordFullSync writes to a server before and after its snapshot, and returns the bytes that it sends to a replica.
+func recordFullSync(t *testing.T, addr string, before, after func(addr string)) string {
+	before(addr)
 	received := captureReplication(t, addr)
-	writeModules(t, addr, moduleWrites+"|"+singleObservationWrites)
-	copyFilter(t, addr, "BF", "bloom")
+	after(addr)
 	runLines(t, addr, "SET last write")
 	eventually(t, "the stream", func() bool { return strings.HasSuffix(received.String(), "write\r\n") })
 	return received.String()
@@ -130,7 +133,7 @@ func (r *recording) save() {
 	for _, request := range slices.Sorted(maps.Keys(r.replies)) {
 		text = fmt.Appendf(text, "%q %+q\n", request, r.replies[request])
 	}
-	if err := os.WriteFile(recordingFile, text, 0o644); err != nil {
+	if err := os.WriteFile(r.path, text, 0o644); err != nil {
 		r.t.Error(err)
 	}
 }
@@ -186,7 +189,7 @@ func (r *recording) serve(socket net.Conn, extra string) {
 }
 
 // recordedInfo matches the lines of INFO that the import needs. Most others describe the machine.
-var recordedInfo = regexp.MustCompile(`(?m)^(redis_version|role|master_repl|db0|cmdstat_topk).*\n`)
+var recordedInfo = regexp.MustCompile(`(?m)^(redis_version|role|master_repl|db0|cmdstat_topk|cmdstat_ts).*\n`)
 
 func (r *recording) reply(args []string) string {
 	r.mu.Lock()

@@ -77,12 +77,16 @@ func unlinkSteps(t *saga.Tx, key []byte, links []timeseries.Link) (steps []saga.
 }
 
 // stepsAfterRename returns the steps that must follow when the value at src has been renamed to dst. They keep the
-// rules of a series, and remove its void links, which could otherwise become valid under the new name.
+// rules of a series, and remove its void links, which could otherwise become valid under the new name. It also tells
+// downstream servers of the renaming.
 func (value copySource) stepsAfterRename(t *saga.Tx, src, dst []byte) (steps []saga.Step) {
 	if !value.mayBeSeries() {
 		return nil
 	}
 	links, _ := readLinks(t, src)
+	if len(links.isValid) > 0 {
+		t.Do([]saga.Step{tsStep(t, "~tsrenaming", src, dst), tsStep(t, "~tssequence", dst)})
+	}
 	for _, l := range links.valid {
 		if bytes.Equal(l.Key, dst) {
 			links.void = append(links.void, l)

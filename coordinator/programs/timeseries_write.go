@@ -167,6 +167,12 @@ func tsFollowUp(t *saga.Tx, previous []saga.Step) (next []saga.Step) {
 			t.AbortAtLimit(errDestinationDenied)
 		}
 	}
+	if first := &previous[0]; first.Cmd.Name == "~tscompact" && timeseries.CreatesDestination(first.Args[3]) {
+		next = append(next, tsStep(t, "~tscreated", first.Args[2]))
+		for i := range previous {
+			next = append(next, tsStep(t, "~tssequence", previous[i].Args[1]))
+		}
+	}
 	return next
 }
 

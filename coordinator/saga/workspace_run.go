@@ -127,7 +127,7 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 
 // runAtShards runs steps on their shards, after any pending writes to the same keys. A step that is not a single-key
 // step (see isSingleKey) may use any key, so all pending writes run first, and the workspace is closed if the steps
-// write.
+// write. A step with the flag command.Sequenced also follows all pending writes.
 func (r *run) runAtShards(t *Tx, steps []Step, w *reply.Writer) {
 	ws := r.workspace
 	switch {
@@ -141,7 +141,10 @@ func (r *run) runAtShards(t *Tx, steps []Step, w *reply.Writer) {
 		if !readOnlySteps(steps) {
 			ws.markShardOnly(steps)
 		}
-		if slices.ContainsFunc(steps, func(s Step) bool { return ws.writesKey(&s) }) {
+		dependsOnPending := func(s Step) bool {
+			return ws.writesKey(&s) || s.Cmd.Flags&command.Sequenced != 0 && ws.effectiveWrites() != nil
+		}
+		if slices.ContainsFunc(steps, dependsOnPending) {
 			r.flushWith(steps, w)
 			return
 		}

@@ -65,10 +65,31 @@ func (a *applier) selectDB(db int64) error {
 	return a.do("SELECT", num.AppendInt(nil, db))
 }
 
-// apply executes the commands of b between two boundaries. If that range contains any transactions, the whole range
+// apply executes the commands of b between two boundaries.
+func (a *applier) apply(b *batch, from, to boundary) error {
+	previous := from
+	for _, end := range b.ends {
+		if end.offset <= from.offset || end.offset > to.offset {
+			continue
+		}
+		if end.isBarrier {
+			if err := a.applyTogether(b, from, previous); err != nil {
+				return err
+			}
+			if err := a.applyTogether(b, previous, end); err != nil {
+				return err
+			}
+			from = end
+		}
+		previous = end
+	}
+	return a.applyTogether(b, from, to)
+}
+
+// applyTogether is like apply, but ignores barriers. If that range contains any transactions, the whole range
 // runs as a single transaction. A session runs one transaction at a time, and each transaction needs round trips
 // between nodes, so running them separately would be too slow to keep up with the master.
-func (a *applier) apply(b *batch, from, to boundary) error {
+func (a *applier) applyTogether(b *batch, from, to boundary) error {
 	n := to.commands - from.commands
 	if n == 0 {
 		return nil

@@ -48,6 +48,7 @@ type boundary struct {
 	commands     int
 	transactions int   // completed transactions
 	offset       int64 // bytes of the stream, including skipped commands
+	isBarrier    bool  // The command before the boundary must run alone; see dependsOnRules.
 }
 
 // batchReader splits a replication stream into batches. A batch never ends inside a transaction, so a broken
@@ -63,6 +64,7 @@ type batchReader struct {
 	buffer    []byte
 	parsed    int // bytes of buffer that have been parsed
 	batch     batch
+	hasSeries bool // The stream has had a command of a time series.
 }
 
 // next waits for the next batch, which is valid until the next call. On an error, it also returns the complete commands
@@ -118,10 +120,12 @@ func (r *batchReader) next() (*batch, error) {
 				missingDB, args[0], databaseAdvice)}
 		default:
 			b.encoded = append(b.encoded, encoded...)
+			r.hasSeries = r.hasSeries || isSeriesCommand(args[0])
 			pos.size, pos.commands = len(b.encoded), pos.commands+1
 		}
 		if !inTxn {
 			*r.missingDB = missingDB
+			pos.isBarrier = r.hasSeries && dependsOnRules(args[0])
 			b.ends = append(b.ends, pos)
 			if len(b.encoded) >= readBytes {
 				return b, nil
@@ -137,6 +141,17 @@ var databaseAdvice = fmt.Sprintf("Troupe has only databases 0 to %d, so move tho
 // ignoresSelectedDB reports whether a replicated command has the same effect in every database.
 func ignoresSelectedDB(name []byte) bool {
 	return slices.ContainsFunc([]string{"PUBLISH", "SPUBLISH", "FUNCTION", "SCRIPT", "FLUSHALL", "SWAPDB"},
+		func(word string) bool { return engine.IsKeyword(name, word) })
+}
+
+func isSeriesCommand(name []byte) bool {
+	return engine.IsKeyword(name[:min(len(name), len("TS."))], "TS.")
+}
+
+// dependsOnRules reports whether a command, if its key is the destination of a rule, must stay in order with the writes
+// to the rule's source. A pipeline does not ensure that, because those writes do not name the destination.
+func dependsOnRules(name []byte) bool {
+	return slices.ContainsFunc([]string{"TS.DEL", "TS.ALTER", "COPY", "RENAME", "RENAMENX"},
 		func(word string) bool { return engine.IsKeyword(name, word) })
 }
 

@@ -407,7 +407,7 @@ func (l *masterLink) waitForOffset(offset int64) error {
 
 // report records a key that differs.
 func (c *checker) report(p probe, difference string) error {
-	if difference == diffTopK || difference == diffLostObservation {
+	if difference == diffTopK || difference == diffLostObservation || difference == diffOpenBucket {
 		if c.result.Tolerated++; c.result.Tolerated <= maxExamples {
 			c.result.ToleratedExamples = append(c.result.ToleratedExamples, c.describeKey(p.key, difference))
 		}

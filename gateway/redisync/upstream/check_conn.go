@@ -120,6 +120,7 @@ func (c *checkConn) doOne(r request) (client.Value, error) {
 var dataErrors = []string{
 	"WRONGTYPE", "NOGROUP", "ERR no such key", "Existing key has wrong Redis type", "ERR not found",
 	"CMS: key does not exist", "TopK: key does not exist", "ERR T-Digest: key does not exist",
+	"ERR WRONGTYPE", "ERR TSDB: the key does not exist",
 }
 
 // checkErrors returns the first error reply that is unrelated to the data, such as a missing permission.

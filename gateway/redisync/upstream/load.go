@@ -25,7 +25,10 @@ const (
 )
 
 // Programs lists the commands of this package that run as sagas.
-var Programs = []saga.Command{{Spec: &loadShardSpec, Run: runLoadShard, Dynamic: true}}
+var Programs = []saga.Command{
+	{Spec: &loadShardSpec, Run: runLoadShard, Dynamic: true},
+	{Spec: &loadRulesSpec, Run: runLoadRules, Dynamic: true},
+}
 
 // loadShardSpec describes ~loadshard <shard> <slots> <patterns> <operations>, which loads keys from a snapshot into a
 // shard that had the given number of slots and generation of key patterns when the load began. Because it is a saga, it
@@ -162,11 +165,16 @@ func sendOps(ctx context.Context, j *job, slots *topology.Slots, index int, ops 
 		num.AppendInt(nil, int64(count)), patterns, ops); err != nil {
 		return classifyError(err)
 	}
+	return awaitLog(ctx, srv)
+}
+
+// awaitLog waits for the disk and the replicas after a program has written, as a client's write would.
+func awaitLog(ctx context.Context, srv *session.Server) error {
 	log := srv.Log
 	if log == nil {
 		return nil
 	}
-	last := log.Last() // as with a client's write, wait for the disk and the replicas before continuing
+	last := log.Last()
 	log.Flush()
 	return waitUntil(ctx, func() bool { return log.Committed() >= last })
 }

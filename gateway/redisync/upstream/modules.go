@@ -9,17 +9,31 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/node/config"
+	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// RedisBloom replicates its commands verbatim, although their effects depend on chance and on the server's settings.
+// Modules replicate most commands verbatim, although their effects depend on chance, time and the server's settings.
 
 const (
 	topKWarning = "The source's clients add to top-k lists. Their counters decay at random, so a list that " +
 		"changes during the import can differ from the source's."
-	unknownSettingsWarning = "The source refuses CONFIG GET. Make sure that its settings bf-* and cf-* equal the " +
-		"cluster's, or filters that change during the import can differ."
+	incrementWarning = "The source's clients use TS.INCRBY or TS.DECRBY. Without a TIMESTAMP, Redis does not " +
+		"replicate the time of such a sample, so the series will differ. Pass timestamps until the switch, or " +
+		"import as a user who may not run PSYNC."
 )
+
+// settingGroup describes the settings from which commands create one kind of value.
+type settingGroup struct {
+	values, names string   // for messages
+	pattern       string   // for CONFIG GET
+	commands      []string // prefixes, in lower case
+}
+
+var settingGroups = []settingGroup{
+	{"filters", "bf-* and cf-*", "[bc]f-*", []string{"bf.", "cf."}},
+	{"time series", "ts-*", "ts-*", []string{"ts."}},
+}
 
 // checkReplay adds the reasons why a master's commands may have other effects in the cluster to si.ReplayWarnings.
 // info is the master's reply to INFO.
@@ -27,15 +41,23 @@ func (si *sourceInfo) checkReplay(s *sourceConn, info map[string]string, setting
 	if hasRun(info, "topk.add") || hasRun(info, "topk.incrby") {
 		si.warn(topKWarning)
 	}
-	changes, err := s.differingFilterSettings(settings)
-	switch {
-	case err != nil && !isErrorReply(err):
-		return err
-	case err != nil && (hasRun(info, "bf.") || hasRun(info, "cf.")):
-		si.warn(unknownSettingsWarning)
-	case len(changes) > 0:
-		si.warn(fmt.Sprintf("The source has other settings for filters, so filters that change during the import "+
-			"can differ. Run `CONFIG SET %s` on the cluster, and import again.", strings.Join(changes, " ")))
+	if hasRun(info, "ts.incrby") || hasRun(info, "ts.decrby") {
+		si.warn(incrementWarning)
+	}
+	for _, g := range settingGroups {
+		v, err := s.query("CONFIG", "GET", g.pattern)
+		changes := differingSettings(replyFields(v), settings)
+		isUsed := slices.ContainsFunc(g.commands, func(prefix string) bool { return hasRun(info, prefix) })
+		switch {
+		case err != nil && !isErrorReply(err):
+			return err
+		case len(v.Elems) == 0 && isUsed: // Before Redis 8.0, they are arguments of the module.
+			si.warn(fmt.Sprintf("The source does not report its settings %s. Make sure that they equal the "+
+				"cluster's, or %s that change during the import can differ.", g.names, g.values))
+		case len(changes) > 0:
+			si.warn(fmt.Sprintf("The source has other settings for %s, so %[1]s that change during the import can "+
+				"differ. Run `CONFIG SET %s` on the cluster, and import again.", g.values, strings.Join(changes, " ")))
+		}
 	}
 	return nil
 }
@@ -53,21 +75,30 @@ func hasRun(info map[string]string, prefix string) bool {
 	})
 }
 
-// differingFilterSettings returns the names and values of the server's settings bf-* and cf-* that differ from local.
-// All of them are numbers, which servers format differently.
-func (s *sourceConn) differingFilterSettings(local *config.Store) (pairs []string, err error) {
-	v, err := s.query("CONFIG", "GET", "[bc]f-*")
-	values := replyFields(v)
+// settingsWithoutEffect lists the settings of modules that do not affect data.
+var settingsWithoutEffect = []string{"ts-num-threads", "ts-libmr-protocol"}
+
+// differingSettings returns the names and values of a server's settings that differ from local.
+func differingSettings(values map[string]client.Value, local *config.Store) (pairs []string) {
 	for _, setting := range config.All() {
 		value, ok := values[setting.Name]
-		if !ok {
+		if !ok || slices.Contains(settingsWithoutEffect, setting.Name) {
 			continue
 		}
-		if own, _ := strconv.ParseFloat(local.Value(setting.Name), 64); own != replyFloat(value) {
-			pairs = append(pairs, setting.Name, strconv.FormatFloat(replyFloat(value), 'f', -1, 64))
+		if arg := settingArgument(string(value.Text)); arg != settingArgument(local.Value(setting.Name)) {
+			pairs = append(pairs, setting.Name, arg)
 		}
 	}
-	return pairs, err
+	return pairs
+}
+
+// settingArgument returns a value as an argument for redis-cli. It normalizes numbers, which servers format
+// differently.
+func settingArgument(value string) string {
+	if number, err := strconv.ParseFloat(value, 64); err == nil {
+		return strconv.FormatFloat(number, 'f', -1, 64)
+	}
+	return strconv.Quote(value)
 }
 
 // replicatedErrors lists the starts of the errors that concern one item of a command. RedisBloom replicates such a

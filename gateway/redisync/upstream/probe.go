@@ -40,6 +40,7 @@ const (
 const (
 	diffTopK            = "is a top-k list with other items or counts, because its counters decay at random"
 	diffLostObservation = "is a t-digest with one observation fewer, which the source counts but lost in a reload"
+	diffOpenBucket      = "is the destination of a rule whose unfinished bucket has another value"
 )
 
 // probeKind identifies what a probe reads.
@@ -61,6 +62,9 @@ const (
 	probeVectors   // the vectors and attributes of those names
 	probeSize      // the source's memory for a value of a module
 	probeModule    // see moduleReader
+	probeSeries    // the options, labels and rules of a time series
+	probeSamples
+	probeOpenBucket // the sample that a rule will add to its destination next
 	probeLibraries
 )
 
@@ -70,7 +74,7 @@ var probeKinds = map[string]probeKind{
 	"string": probeString, "list": probeList, "set": probeSet, "hash": probeHash, "zset": probeSortedSet,
 	"stream": probeStream, "array": probeArray, "vectorset": probeVectorSet,
 	typeJSON: probeSize, typeBloom: probeSize, typeCuckoo: probeSize, typeCountMin: probeSize, typeTopK: probeSize,
-	typeTDigest: probeSize,
+	typeTDigest: probeSize, typeSeries: probeSeries,
 }
 
 // probe is one bounded read of a key. The source and the cluster must return the same result for it.
@@ -85,7 +89,7 @@ type probe struct {
 	cursor, lastID string
 	// offset is the start of the page in a string, list or sorted set. length is the value's length as of its first
 	// probe. Paging stops at length or lastID, so that the check terminates even if the value keeps growing. For
-	// probeModule, length is the result of probeSize.
+	// probeModule, length is the result of probeSize. For probeSamples, both are timestamps.
 	offset, length int64
 	// anyLength makes a probeHash compare only the fields of its page, and not the number of all fields.
 	anyLength bool
@@ -125,6 +129,8 @@ func (p probe) sourceRequests(relativeTTL bool) []request {
 			{"ARSCAN", k, cmp.Or(p.cursor, "0"), cmp.Or(p.lastID, maxArrayIndex), "LIMIT", count}}
 	case probeVectorSet, probeVectors:
 		return p.vectorRequests()
+	case probeSeries, probeSamples, probeOpenBucket:
+		return []request{p.seriesRequest()}
 	case probeSize:
 		return []request{{"MEMORY", "USAGE", k}}
 	case probeModule:
@@ -185,6 +191,8 @@ func (p probe) valueDifference(sourceReply, localReply []client.Value) string {
 		return diffTopK
 	case p.keyType == typeTDigest && hasLostObservation(sourceReply, localReply):
 		return diffLostObservation
+	case p.kind == probeOpenBucket:
+		return diffOpenBucket
 	}
 	return diffValue
 }
@@ -245,6 +253,10 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 		return true
 	case probeModule:
 		return moduleReaders[p.keyType].same(sourceReply, localReply)
+	case probeSeries:
+		return sameSeries(sourceReply[0], localReply[0])
+	case probeSamples, probeOpenBucket:
+		return slices.EqualFunc(sourceReply[0].Elems, localReply[0].Elems, sameSample)
 	case probeVectors:
 		return slices.EqualFunc(sourceReply, localReply, sameVectorOrAttributes)
 	case probePending: // Redis replicates neither the time nor the count of a repeated delivery
@@ -311,6 +323,8 @@ func (p probe) next(sourceReply []client.Value, fieldExpiry bool) (probes []prob
 		hasNext = p.advanceInArray(sourceReply[1], sourceReply[3].Elems)
 	case probeVectorSet:
 		return p.vectorProbes(sourceReply)
+	case probeSeries, probeSamples:
+		return p.seriesProbes(sourceReply[0])
 	case probeEntries, probePending:
 		if page := sourceReply[0].Elems; len(page) == pageElements {
 			p.cursor, hasNext = nextID(string(replyElem(page[len(page)-1], 0).Text))

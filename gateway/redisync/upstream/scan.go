@@ -193,7 +193,11 @@ func (s *scanner) writeSnapshot(conn *checkConn) error {
 
 // writeDatabase adds the keys of one database to file. It also makes sure that a check can read each of their types.
 func (s *scanner) writeDatabase(conn *checkConn, db int, file *rdb.PayloadWriter) error {
-	examples := map[byte]string{} // a key of each RDB type
+	type format struct {
+		rdbType byte
+		module  string
+	}
+	examples := map[format]string{} // a key of each format
 	write := func(keys []dumpedKey) error {
 		s.job.updateStatus(func(st *Status) { st.Scanned += int64(len(keys)) })
 		for _, k := range keys {
@@ -203,7 +207,7 @@ func (s *scanner) writeDatabase(conn *checkConn, db int, file *rdb.PayloadWriter
 			if err := file.Add(db, k.name, k.expiry, k.payload); err != nil {
 				return fatalError{fmt.Errorf("cannot stage %.100q of %s: %w", k.name, s.addr, err)}
 			}
-			examples[k.payload[0]] = k.name
+			examples[format{k.payload[0], k.moduleType()}] = k.name
 		}
 		return nil
 	}
@@ -369,10 +373,23 @@ func (s *scanner) copyChanged(conn *checkConn, changed [keyspace.Databases][]str
 func (s *scanner) copyKeys(conn *checkConn, db int, keys []string) (bytes int, err error) {
 	s.copying.Lock()
 	defer s.copying.Unlock()
+	series, bytes, err := s.copyValues(conn, db, keys)
+	if err != nil {
+		return bytes, err
+	}
+	more, err := s.copyRules(conn, db, series)
+	return bytes + more, err
+}
+
+// copyValues is copyKeys without the rules of time series, whose keys it returns. The caller must hold s.copying.
+func (s *scanner) copyValues(conn *checkConn, db int, keys []string) (series []string, bytes int, err error) {
 	var noRoom error
 	err = s.dump(conn, keys, func(group []dumpedKey) error {
 		for _, k := range group {
 			bytes += len(k.payload)
+			if k.isSeries() {
+				series = append(series, k.name)
+			}
 		}
 		if err := s.store(db, group...); !errors.Is(err, errNoRoom) {
 			return err
@@ -380,7 +397,7 @@ func (s *scanner) copyKeys(conn *checkConn, db int, keys []string) (bytes int, e
 		noRoom = errNoRoom
 		return nil
 	})
-	return bytes, cmp.Or(err, noRoom)
+	return series, bytes, cmp.Or(err, noRoom)
 }
 
 // store replaces or deletes keys in the cluster. If a value does not fit, its key is unchanged and store returns

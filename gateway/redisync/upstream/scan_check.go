@@ -179,7 +179,8 @@ var typesWithHiddenState = []string{"stream", "vectorset", typeTopK, typeTDigest
 
 // mayHideChange reports whether a key can be out of date although the replies to a probe count as equal.
 func (p probe) mayHideChange(sourceReply, localReply []client.Value) bool {
-	if p.kind == probeModule && p.keyType == typeJSON { // A small change to a float looks like RedisJSON's rounding.
+	// A small change to a float looks like rounding.
+	if p.kind == probeModule && p.keyType == typeJSON || p.kind == probeSamples {
 		return !sameReply(sourceReply[0], localReply[0])
 	}
 	return p.kind == probeKey && slices.Contains(typesWithHiddenState, string(sourceReply[0].Text))
@@ -224,8 +225,14 @@ func (c *checker) copyAndRead(source int, p probe) (sourceReply, localReply []cl
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := s.store(c.db, s.parseDump(p.key, replies[0], replies[1])); err != nil {
+	dumped := s.parseDump(p.key, replies[0], replies[1])
+	if err := s.store(c.db, dumped); err != nil {
 		return nil, nil, err
+	}
+	if dumped.isSeries() {
+		if _, err := s.copyRules(c.sources[source], c.db, []string{p.key}); err != nil {
+			return nil, nil, err
+		}
 	}
 	localReply, err = c.readLocal(p, replies[2:])
 	return replies[2:], localReply, err

@@ -152,7 +152,7 @@ func emitRestore(c *call, options ...[]byte) {
 		emitExpiringHash(c, r)
 		return
 	}
-	e := rdb.Encoder{NoCompression: true}
+	e := rdb.Encoder{NoCompression: c.series() == nil} // The last chunk of a series is padded with zeros.
 	value, rest := e.Value(nil, c.ks, r)
 	for hasMore := rest != nil; hasMore; {
 		value, hasMore = e.More(value, rest, math.MaxInt32)

@@ -67,6 +67,22 @@ var rules = map[string]rule{
 	"cf.del":      {emit: emitCompacting},
 	"cf.compact":  {emit: emitCompacting},
 
+	"ts.create":    {emit: emitWholeKey},
+	"~tsadd":       addsSample(emitSample),
+	"~tsmadd":      addsSample(emitSample),
+	"~tsincrby":    incrementsSample("TS.INCRBY"),
+	"~tsdecrby":    incrementsSample("TS.DECRBY"),
+	"~tsdel":       seriesRule(renamedTo("TS.DEL", 3, feed.Plain)),
+	"~tsaddrule":   seriesRule(func(c *call) { c.emit("TS.CREATERULE", c.args[2:]...) }),
+	"~tsunlink":    seriesRule(emitRuleDeletion),
+	"~tscompact":   {emit: emitNewDestination},
+	"~tscreated":   {emit: func(c *call) { c.series().PropagateRules(c.emit) }, always: true},
+	"~tsrenaming":  {emit: renamedTo("RENAME", 2, feed.Plain), always: true},
+	"~tsrelink":    {emit: emitNothing},
+	"~tssetsource": {emit: emitNothing},
+	"~tsloadrule":  {emit: requireFullSync},
+
+	"~put":          {emit: emitStored},
 	"~set":          {emit: renamedTo("MSET", 2, feed.Mergeable)},
 	"~setex":        {emit: emitString},
 	"~setrawstring": {emit: renamedTo("SET", 2, feed.Plain)},
@@ -268,7 +284,7 @@ func extendSortedSet(c *call) {
 // afterImportChunk sends the key after the last ~importchunk step, which is the one with an event argument.
 func afterImportChunk(c *call) {
 	if len(c.args) > 3 {
-		emitWholeKey(c)
+		emitStored(c)
 	}
 }
 

@@ -38,6 +38,7 @@ var Commands = []engine.Command{
 	{Spec: &stepAddSpec, Run: stepAdd},
 	{Spec: &stepChangesSpec, Run: stepChanges},
 	{Spec: &stepCompactSpec, Run: stepCompact},
+	{Spec: &stepCreatedSpec, Run: replyOK},
 	{Spec: &stepDecrBySpec, Run: stepDecrBy},
 	{Spec: &stepDelSpec, Run: stepDel},
 	{Spec: &stepDigestSpec, Run: stepDigest},
@@ -46,11 +47,14 @@ var Commands = []engine.Command{
 	{Spec: &stepIncrBySpec, Run: stepIncrBy},
 	{Spec: &stepInfoSpec, Run: stepInfo},
 	{Spec: &stepLinksSpec, Run: stepLinks},
+	{Spec: &stepLoadRuleSpec, Run: stepLoadRule},
 	{Spec: &stepLookupSpec, Run: stepLookup},
 	{Spec: &stepMAddSpec, Run: stepMAdd},
 	{Spec: &stepOpenBucketSpec, Run: stepOpenBucket},
 	{Spec: &stepRangeSpec, Run: stepRange},
 	{Spec: &stepRelinkSpec, Run: stepRelink},
+	{Spec: &stepRenamingSpec, Run: replyOK},
+	{Spec: &stepSequenceSpec, Run: replyOK},
 	{Spec: &stepSetSourceSpec, Run: stepSetSource},
 	{Spec: &stepSummarySpec, Run: stepSummary},
 	{Spec: &stepUnlinkSpec, Run: stepUnlink},
@@ -60,7 +64,7 @@ var Commands = []engine.Command{
 func step(number uint16, name string, arity int, flags command.Flag) command.Spec {
 	access := command.RO | command.Access
 	if flags&command.Write != 0 {
-		access = command.RW | command.Update
+		access, flags = command.RW|command.Update, flags|command.Sequenced
 	}
 	return command.Spec{
 		Name: name, Number: number, Group: command.GroupModule, Arity: arity, Flags: flags | command.Internal,

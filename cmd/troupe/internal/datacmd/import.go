@@ -405,6 +405,8 @@ const replayAdvice = `The difference can return if the source's clients use one 
   BF.* and CF.*, if the settings bf-* and cf-* differ, and CF.LOADCHUNK, whose data Redis does not replicate
   JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY in an array of floats, by rounding
   JSON.*, with repeated or nested matches, with some filters, or if the command fails partway
+  TS.INCRBY and TS.DECRBY without a TIMESTAMP, whose time Redis does not replicate
+  TS.*, if the settings ts-* differ
   EVAL and EVALSHA, if a source before Redis 7.0 replicates scripts instead of their effects
 Suspend these commands until the switch.`
 

@@ -1,0 +1,88 @@
+package upstream
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/troupedb/troupe/gateway/resp/client"
+)
+
+// typeSeries is the type of RedisTimeSeries, as TYPE reports it.
+const typeSeries = "TSDB-TYPE"
+
+const (
+	// pageSamples is the number of samples that one probe reads.
+	pageSamples = 1024
+	// sampleTolerance is the allowed relative difference between two values. Rules round differently on different
+	// processors, and a server may print only 15 digits.
+	sampleTolerance = 1e-14
+)
+
+// seriesRequest returns the command for a probe of a time series.
+func (p probe) seriesRequest() request {
+	switch p.kind {
+	case probeSamples:
+		return request{"TS.RANGE", p.key, itoa(p.offset), itoa(p.length), "COUNT", itoa(pageSamples)}
+	case probeOpenBucket:
+		return request{"TS.REVRANGE", p.key, "-", "+", "LATEST", "COUNT", "1"}
+	}
+	return request{"TS.INFO", p.key}
+}
+
+// seriesProbes returns the probes that follow a probeSeries or a probeSamples.
+func (p probe) seriesProbes(sourceReply client.Value) (probes []probe) {
+	if p.kind == probeSeries {
+		info := replyFields(sourceReply)
+		if _, ok := sourceOf(info); ok {
+			probes = append(probes, probe{kind: probeOpenBucket, key: p.key})
+		}
+		return append(probes, probe{kind: probeSamples, key: p.key, length: replyInt(info["lastTimestamp"])})
+	}
+	last := replyInt(replyElem(replyElem(sourceReply, pageSamples-1), 0))
+	if len(sourceReply.Elems) < pageSamples || last >= p.length {
+		return nil
+	}
+	p.offset = last + 1
+	return []probe{p}
+}
+
+// sourceOf returns the source of a series, given the fields of TS.INFO.
+func sourceOf(info map[string]client.Value) (key string, ok bool) {
+	v := info["sourceKey"]
+	return string(v.Text), v.Kind == client.Bulk && !v.Nil
+}
+
+// sameSeries compares two replies to TS.INFO. It leaves out what depends on the division into chunks.
+func sameSeries(source, local client.Value) bool {
+	a, b := replyFields(source), replyFields(local)
+	return sameFields(source, local, "lastTimestamp", "retentionTime", "chunkType", "duplicatePolicy", "labels",
+		"sourceKey", "ignoreMaxTimeDiff") &&
+		replyFloat(a["ignoreMaxValDiff"]) == replyFloat(b["ignoreMaxValDiff"]) &&
+		slices.Equal(rulesOf(a), rulesOf(b))
+}
+
+// A seriesRule is a compaction rule, as TS.INFO reports it.
+type seriesRule struct {
+	destination, aggregation string
+	duration, alignment      int64
+}
+
+// rulesOf returns the rules among the fields of TS.INFO. It sorts them, because Redis reverses their order whenever it
+// loads a series.
+func rulesOf(info map[string]client.Value) (rules []seriesRule) {
+	for _, v := range info["rules"].Elems {
+		rules = append(rules, seriesRule{
+			destination: string(replyElem(v, 0).Text), duration: replyInt(replyElem(v, 1)),
+			aggregation: string(replyElem(v, 2).Text), alignment: replyInt(replyElem(v, 3)),
+		})
+	}
+	slices.SortFunc(rules, func(a, b seriesRule) int { return cmp.Compare(a.destination, b.destination) })
+	return rules
+}
+
+func sameSample(source, local client.Value) bool {
+	x, y := replyFloat(replyElem(source, 1)), replyFloat(replyElem(local, 1))
+	return sameReply(replyElem(source, 0), replyElem(local, 0)) &&
+		(cmp.Compare(x, y) == 0 || math.Abs(x-y) <= sampleTolerance*min(math.Abs(x), math.Abs(y)) && !math.IsInf(x, 0))
+}
