@@ -39,7 +39,7 @@ var allowedImporters = map[string][]string{
 	"github.com/redis/go-redis/v9":            {"bench"},
 	"github.com/spf13/cobra":                  {"bench/scale", "cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},
-	"github.com/tidwall/btree":                {"shard/data/jsondoc"},
+	"github.com/tidwall/btree":                {"shard/data/jsondoc", "shard/types/timeseries"},
 	"github.com/tidwall/redcon":               {"shard/reply", "gateway/resp/client", "bench/load/resptest"},
 	"github.com/zeebo/xxh3": {
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",

@@ -220,7 +220,7 @@ func renameKey(t *saga.Tx, nx bool) {
 		value.copyLarge(t, src, t.DB, dst, "rename_to", func() {
 			runTransient(t, "~drop", nil, src, []byte("rename_from"))
 		})
-		doIfAny(t, after)
+		t.Do(after)
 		writeReply(true)
 		return
 	}
@@ -396,7 +396,7 @@ func copyKey(t *saga.Tx) {
 	}
 	if selected := t.DB; db != selected {
 		t.DB = db
-		doIfAny(t, steps) // DoAtPrepare would run them after t.DB has been restored
+		t.Do(steps) // DoAtPrepare would run them after t.DB has been restored
 		t.DB = selected
 	} else if len(steps) > 0 {
 		t.DoAtPrepare(steps)

@@ -18,12 +18,6 @@ func tsStep(t *saga.Tx, name string, args ...[]byte) saga.Step {
 	return saga.Step{Cmd: t.Find(name), Args: append([][]byte{engine.InternalLookup}, args...), Key: 1}
 }
 
-func doIfAny(t *saga.Tx, steps []saga.Step) {
-	if len(steps) > 0 {
-		t.Do(steps)
-	}
-}
-
 // hasLink reports whether a step has found the link that it applies to.
 func hasLink(step *saga.Step) bool {
 	v, _ := reply.Parse(step.Reply)
@@ -67,7 +61,7 @@ func (s *seriesLinks) has(role timeseries.Role) bool {
 	return slices.ContainsFunc(s.valid, func(l timeseries.Link) bool { return l.Role == role })
 }
 
-func (s *seriesLinks) removeVoid(t *saga.Tx) { doIfAny(t, unlinkSteps(t, s.key, s.void)) }
+func (s *seriesLinks) removeVoid(t *saga.Tx) { t.Do(unlinkSteps(t, s.key, s.void)) }
 
 func unlinkSteps(t *saga.Tx, key []byte, links []timeseries.Link) (steps []saga.Step) {
 	for _, l := range links {
@@ -123,7 +117,7 @@ func latestSamples(t *saga.Tx, keys ...[]byte) [][]byte {
 	for i, key := range keys {
 		lookups[i] = tsStep(t, "~tslinks", key)
 	}
-	doIfAny(t, lookups)
+	t.Do(lookups)
 	var reads []saga.Step
 	var positions []int
 	for i, key := range keys {
@@ -131,7 +125,7 @@ func latestSamples(t *saga.Tx, keys ...[]byte) [][]byte {
 			reads, positions = append(reads, tsStep(t, "~tsopenbucket", links[0].Key, key)), append(positions, i)
 		}
 	}
-	doIfAny(t, reads)
+	t.Do(reads)
 	samples := make([][]byte, len(keys))
 	for i := range reads {
 		v, _ := reply.Parse(reads[i].Reply)

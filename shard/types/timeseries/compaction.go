@@ -57,35 +57,57 @@ func (c compactor) appended(r *rule, sample gorilla.Sample) {
 	c.setBucket(r, &open, c.buffers)
 }
 
-// changed applies a rule after a change to the bucket that contains the given time.
-func (c compactor) changed(r *rule, time int64) {
+// changed applies a rule after a change to the bucket that contains the given time. It returns false if that is a
+// closed bucket in which no sample counts.
+func (c compactor) changed(r *rule, time int64) (remains bool) {
 	switch b := c.recompute(r, time); {
 	case b.start == r.Start(c.last.Last.Time):
 		c.setBucket(r, &b, c.buffers)
 	case b.Empty():
-		c.emitDeletion(r, b.start, b.start)
+		return false
 	default:
 		c.emitSample(r, updateBucket, &b)
 	}
+	return true
 }
 
 // deleted applies a rule after the samples in [from, to] have been deleted. oldLast is the last timestamp before that.
+// As in Redis, the destination loses the buckets that are now empty, even if it has not got them from the rule.
 func (c compactor) deleted(r *rule, from, to, oldLast int64) {
-	switch first, last := r.Start(from), r.Start(to); {
-	case c.last == nil:
+	if c.last == nil {
 		none := emptyBucket(noBucket, r.Func)
 		c.setBucket(r, &none, c.buffers)
-		c.emitDeletion(r, first, to)
-	case to >= oldLast: // An earlier bucket may be open again.
-		c.changed(r, c.last.Last.Time)
-		c.emitDeletion(r, min(first, r.start), to)
-	case first == last:
-		c.changed(r, from)
-	default:
-		c.changed(r, from)
-		c.emitDeletion(r, first+1, last-1)
-		c.changed(r, to)
+		c.emitDeletion(r, r.Start(from), to)
+		return
 	}
+	open := r.Start(c.last.Last.Time)
+	if open != r.Start(oldLast) { // An earlier bucket is open again.
+		c.emitDeletion(r, open, open)
+		c.emitDeletion(r, r.Start(from), oldLast)
+	}
+	first, last := min(r.Start(from), open), min(r.Start(to), open)
+	from, to = first, last
+	lastRemains := c.changed(r, last)
+	if lastRemains {
+		to = r.previous(last)
+	}
+	if first < last {
+		firstRemains := c.changed(r, first)
+		if firstRemains {
+			from = int64(r.End(first))
+		}
+	}
+	if from <= to {
+		c.emitDeletion(r, from, to)
+	}
+}
+
+// previous returns the start of the bucket before the one with the given start, or noBucket.
+func (r *rule) previous(start int64) int64 {
+	if start == 0 {
+		return noBucket
+	}
+	return r.Start(start - 1)
 }
 
 // bounds returns the first and the last timestamp of the bucket that contains the given time.
@@ -181,7 +203,7 @@ var stepOpenBucketSpec = step(862, "~tsopenbucket", 3, command.ReadOnly)
 func stepOpenBucket(c *engine.Ctx) {
 	var sample []byte
 	if s, _ := lookup(c); s != nil {
-		if r := s.ruleTo(c.Args[2]); r != nil && !r.Empty() {
+		if r := s.ruleTo(c.Args[2]); r != nil && r.hasValue() {
 			sample = AppendSample(nil, r.sample())
 		}
 	}

@@ -33,7 +33,7 @@ func stepDel(c *engine.Ctx) {
 func deleteSamples(c *engine.Ctx, s *Series, from, to int64) {
 	rules := compactor{s, c.Out, buffersOf(c)}
 	defer rules.buffers.trim()
-	last, _ := s.Last()
+	last, hadSamples := s.Last()
 	edges := []int64{from, to}
 	if to >= last.Time {
 		newLast, _ := s.firstIn(0, from-1, true, rules.buffers)
@@ -45,10 +45,11 @@ func deleteSamples(c *engine.Ctx, s *Series, from, to int64) {
 	deleted := s.deleteRange(from, to, rules.buffers)
 	c.Changed(engine.NotifyModule, "ts.del")
 	c.Out.Int(deleted)
-	if deleted > 0 {
-		for _, r := range s.rules {
-			rules.deleted(r, from, to, last.Time)
-		}
+	if !hadSamples {
+		return
+	}
+	for _, r := range s.rules {
+		rules.deleted(r, from, to, last.Time)
 	}
 }
 

@@ -39,6 +39,9 @@ func newRule(destination []byte, f aggregate.Func, buckets aggregate.Buckets) ru
 	return rule{ruleBucket: emptyBucket(noBucket, f), Buckets: buckets, destination: destination}
 }
 
+// hasValue reports whether the bucket exists and has a result. Sums and counts have one even if no sample counts.
+func (b *ruleBucket) hasValue() bool { return b.start != noBucket && (!b.Empty() || b.Result() == 0) }
+
 // sample returns the sample that stands for the bucket in a destination.
 func (b *ruleBucket) sample() gorilla.Sample { return gorilla.Sample{Time: b.start, Value: b.Result()} }
 
