@@ -99,3 +99,16 @@ func TestRulesNeedPermissions(t *testing.T) {
 		}
 	}
 }
+
+// TestRulesRefuseLongKeys checks the limit that keeps a command from copying a long key once for each rule.
+func TestRulesRefuseLongKeys(t *testing.T) {
+	conn := redistest.Dial(t, target.Start(t, target.Options{}).Addr)
+	conn.Raw("CONFIG", "SET", "ts-compaction-policy", "max:1s:0")
+	conn.Raw("TS.ADD", "a", "1", "1")
+	for _, line := range []string{"RENAME a #", "COPY a #", "TS.ADD # 1 1", "TS.CREATERULE a # AGGREGATION min 1"} {
+		got := string(conn.Raw(strings.Fields(strings.ReplaceAll(line, "#", strings.Repeat("k", 4097)))...))
+		if !strings.Contains(got, "at most 4096 bytes") || string(conn.Raw("DBSIZE")) != ":2\r\n" {
+			t.Errorf("%s: got %q", line, got)
+		}
+	}
+}

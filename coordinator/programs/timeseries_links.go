@@ -78,6 +78,7 @@ func (value copySource) stepsAfterRename(t *saga.Tx, src, dst []byte) (steps []s
 		return nil
 	}
 	links, _ := readLinks(t, src)
+	checkLinkedKey(t, dst, len(links.isValid))
 	if len(links.isValid) > 0 {
 		t.Do([]saga.Step{tsStep(t, "~tsrenaming", src, dst), tsStep(t, "~tssequence", dst)})
 	}
@@ -97,7 +98,15 @@ func (value copySource) stepsAfterCopy(t *saga.Tx, src, dst []byte) []saga.Step 
 		return nil
 	}
 	links, _ := storedLinks(t, src)
+	checkLinkedKey(t, dst, len(links))
 	return unlinkSteps(t, dst, links)
+}
+
+// checkLinkedKey aborts the call if a key is too long for a series with the given number of links.
+func checkLinkedKey(t *saga.Tx, key []byte, links int) {
+	if links > 0 && len(key) > timeseries.MaxLinkBytes {
+		t.AbortAtLimit(timeseries.ErrLongLink)
+	}
 }
 
 func (value copySource) mayBeSeries() bool {

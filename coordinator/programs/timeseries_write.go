@@ -176,8 +176,11 @@ func tsFollowUp(t *saga.Tx, previous []saga.Step) (next []saga.Step) {
 	return next
 }
 
-// compactionBytes is the approximate memory of a ~tscompact step, which far exceeds that of its change.
+// compactionBytes is the approximate memory of a ~tscompact step. Together, they must fit the reply limit.
 const compactionBytes = 512
+
+const errTooManyBuckets reply.Error = "ERR TSDB: the command changes too many buckets of compaction rules at once" +
+	reply.Undone
 
 func appendCompactions(steps []saga.Step, t *saga.Tx, write *saga.Step) []saga.Step {
 	for _, changes := cutChanges(write); len(changes) > 0; {
@@ -185,7 +188,9 @@ func appendCompactions(steps []saga.Step, t *saga.Tx, write *saga.Step) []saga.S
 		destination, changes = reply.Parse(changes)
 		change, changes = reply.Parse(changes)
 		steps = append(steps, tsStep(t, "~tscompact", destination.Bulk, write.Args[1], change.Bulk))
-		t.CheckReplyLimit(len(steps) * compactionBytes)
+		if limit := t.ReplyLimit(); limit > 0 && len(steps)*(compactionBytes+len(write.Args[1])) > limit {
+			t.AbortAtLimit(errTooManyBuckets)
+		}
 	}
 	return steps
 }

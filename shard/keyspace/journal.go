@@ -176,7 +176,9 @@ const (
 
 // Size estimates the memory that j keeps outside the footprint, in bytes.
 func (j *Journal) Size() int {
-	return len(j.undo)*entryBytes + len(j.funcs)*funcBytes + len(j.bytes) + j.savedBytes
+	const interfaceBytes = 16
+	return len(j.undo)*entryBytes + len(j.elements)*interfaceBytes + len(j.funcs)*funcBytes +
+		len(j.bytes) + j.savedBytes
 }
 
 // Empty reports whether j has no entries.

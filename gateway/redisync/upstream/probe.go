@@ -89,7 +89,7 @@ type probe struct {
 	cursor, lastID string
 	// offset is the start of the page in a string, list or sorted set. length is the value's length as of its first
 	// probe. Paging stops at length or lastID, so that the check terminates even if the value keeps growing. For
-	// probeModule, length is the result of probeSize. For probeSamples, both are timestamps.
+	// probeModule, length is the result of probeSize. For probeSamples, offset is a timestamp.
 	offset, length int64
 	// anyLength makes a probeHash compare only the fields of its page, and not the number of all fields.
 	anyLength bool

@@ -23,7 +23,7 @@ const (
 func (p probe) seriesRequest() request {
 	switch p.kind {
 	case probeSamples:
-		return request{"TS.RANGE", p.key, itoa(p.offset), itoa(p.length), "COUNT", itoa(pageSamples)}
+		return request{"TS.RANGE", p.key, itoa(p.offset), "+", "COUNT", itoa(pageSamples)}
 	case probeOpenBucket:
 		return request{"TS.REVRANGE", p.key, "-", "+", "LATEST", "COUNT", "1"}
 	}
@@ -37,10 +37,10 @@ func (p probe) seriesProbes(sourceReply client.Value) (probes []probe) {
 		if _, ok := sourceOf(info); ok {
 			probes = append(probes, probe{kind: probeOpenBucket, key: p.key})
 		}
-		return append(probes, probe{kind: probeSamples, key: p.key, length: replyInt(info["lastTimestamp"])})
+		return append(probes, probe{kind: probeSamples, key: p.key})
 	}
 	last := replyInt(replyElem(replyElem(sourceReply, pageSamples-1), 0))
-	if len(sourceReply.Elems) < pageSamples || last >= p.length {
+	if len(sourceReply.Elems) < pageSamples || last == math.MaxInt64 {
 		return nil
 	}
 	p.offset = last + 1
@@ -53,10 +53,11 @@ func sourceOf(info map[string]client.Value) (key string, ok bool) {
 	return string(v.Text), v.Kind == client.Bulk && !v.Nil
 }
 
-// sameSeries compares two replies to TS.INFO. It leaves out what depends on the division into chunks.
+// sameSeries compares two replies to TS.INFO. It leaves out what depends on the division into chunks, and the last
+// timestamp, which Redis does not update if a late sample adds a bucket to the end of a destination.
 func sameSeries(source, local client.Value) bool {
 	a, b := replyFields(source), replyFields(local)
-	return sameFields(source, local, "lastTimestamp", "retentionTime", "chunkType", "duplicatePolicy", "labels",
+	return sameFields(source, local, "retentionTime", "chunkType", "duplicatePolicy", "labels",
 		"sourceKey", "ignoreMaxTimeDiff") &&
 		replyFloat(a["ignoreMaxValDiff"]) == replyFloat(b["ignoreMaxValDiff"]) &&
 		slices.Equal(rulesOf(a), rulesOf(b))

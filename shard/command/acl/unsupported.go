@@ -14,7 +14,7 @@ const errDatabases ruleError = "Restricting a user to some databases is not supp
 // The names were taken from COMMAND LIST and ACL CAT on those servers. A command that Troupe has must never be listed,
 // because a rule that denies it would be skipped.
 var unsupportedCommands = strings.Fields(`
-	@search
+	@search timeseries.clusterset timeseries.refreshcluster
 	client|capa client|import-source
 	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots`)
 

@@ -54,7 +54,7 @@ func ReadPayload(
 	d := codec.NewPayloadDecoder(payload[:end], limit, true)
 	d.Entry, d.Config, d.Strict = *key, cfg, !validated
 	d.Flush = func() {
-		if len(d.Ops) >= codec.BatchBytes {
+		if d.BatchIsFull() {
 			d.Reopen(emit(d.Ops)[:0])
 		}
 	}

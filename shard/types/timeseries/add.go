@@ -75,8 +75,8 @@ func (a *addition) create(c *engine.Ctx, o options) reply.Error {
 	if err != "" {
 		return err
 	}
-	if !d.fitsPolicy(&c.Cfg.TimeSeries) {
-		return errTooManyLabels
+	if err := d.checkPolicy(c.Key.Name, &c.Cfg.TimeSeries); err != "" {
+		return err
 	}
 	a.isFirst = true
 	return a.apply(c, d.store(c))
@@ -121,6 +121,6 @@ func (a *addition) apply(c *engine.Ctx, s *Series) reply.Error {
 // ignores reports whether a sample is so close to the last one that the option IGNORE applies.
 func (s *Series) ignores(sample gorilla.Sample) bool {
 	last, ok := s.Last()
-	return ok && s.source == nil && sample.Time >= last.Time && sample.Time-last.Time <= s.ignoreTime &&
+	return ok && sample.Time >= last.Time && sample.Time-last.Time <= s.ignoreTime &&
 		math.Abs(sample.Value-last.Value) <= s.ignoreValue
 }

@@ -182,6 +182,7 @@ func stepCompact(c *engine.Ctx) {
 			return
 		}
 		s.deleteRange(from, to, buffersOf(c))
+	case kind == closeBucket && s.discards(DecodeSample(change)):
 	default:
 		s.put(change.sample(), keepLast, buffersOf(c))
 	}
@@ -191,6 +192,11 @@ func stepCompact(c *engine.Ctx) {
 		changedQuietly(c)
 	}
 	c.Out.Int(1)
+}
+
+// discards reports whether a destination drops the sample for a closed bucket, because of its retention or IGNORE.
+func (s *Series) discards(sample gorilla.Sample) bool {
+	return sample.Time < s.retainedFrom() || s.ignores(sample)
 }
 
 // changedQuietly ends a change for which Redis has no keyspace event.

@@ -47,6 +47,8 @@ func parseRule(args [][]byte) (r rule, err reply.Error) {
 		return r, errRuleAlign
 	case len(funcs) > 1:
 		return r, errSeveralFuncs
+	case max(len(args[1]), len(args[2])) > MaxLinkBytes:
+		return r, ErrLongLink
 	case bytes.Equal(args[1], args[2]):
 		return r, errSameKeys
 	}

@@ -32,6 +32,12 @@ type Link struct {
 	Key  []byte
 }
 
+// MaxLinkBytes limits the keys of a rule, because each destination stores that of its source.
+const MaxLinkBytes = 4 << 10
+
+// ErrLongLink is the error for a key that exceeds MaxLinkBytes.
+const ErrLongLink reply.Error = "ERR TSDB: the keys of a compaction rule can have at most 4096 bytes" + reply.Undone
+
 // HasLinks reports whether the series is an end of any rule, which may be void.
 func (s *Series) HasLinks() bool { return s.source != nil || len(s.rules) > 0 }
 

@@ -6,16 +6,14 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // applyPolicy gives a new series the rules of ts-compaction-policy, and emits the creation of their destinations. A
 // rule is void if its destination exists.
 func (c compactor) applyPolicy(key []byte, cfg *engine.TimeSeriesConfig) {
 	for _, p := range cfg.Compactions {
-		name := fmt.Appendf(nil, "%s_%s_%d", key, p.Func, p.Duration)
-		if p.Align != 0 {
-			name = fmt.Appendf(name, "_%d", p.Align)
-		}
+		name := policyKey(key, p)
 		if c.ruleTo(name) != nil || c.out.Exceeded() {
 			continue
 		}
@@ -32,10 +30,24 @@ func policyLabels(source []Label, p engine.Compaction) []Label {
 		Label{Name: "time_bucket", Value: strconv.FormatInt(p.Duration, 10)})
 }
 
-// fitsPolicy reports whether the labels leave room for those that the destinations of the policy add.
-func (d *definition) fitsPolicy(cfg *engine.TimeSeriesConfig) bool {
-	return !slices.ContainsFunc(cfg.Compactions, func(p engine.Compaction) bool {
-		labels := policyLabels(d.labels, p)
-		return len(labels) > maxLabels || labelsBytes(labels) > maxLabelsBytes
-	})
+// policyKey returns the key of a destination whose source has the given one.
+func policyKey(source []byte, p engine.Compaction) []byte {
+	key := fmt.Appendf(nil, "%s_%s_%d", source, p.Func, p.Duration)
+	if p.Align != 0 {
+		key = fmt.Appendf(key, "_%d", p.Align)
+	}
+	return key
+}
+
+// checkPolicy returns an error if the destinations that the policy gives a new series would exceed a limit.
+func (d *definition) checkPolicy(key []byte, cfg *engine.TimeSeriesConfig) reply.Error {
+	for _, p := range cfg.Compactions {
+		switch labels := policyLabels(d.labels, p); {
+		case len(key)+len(policyKey(nil, p)) > MaxLinkBytes:
+			return ErrLongLink
+		case len(labels) > maxLabels, labelsBytes(labels) > maxLabelsBytes:
+			return errTooManyLabels
+		}
+	}
+	return ""
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
-// rdbReader reads one series. It encodes the samples again, so it does not have to trust the state of a chunk.
+// rdbReader reads one series. It derives the state of each chunk from its samples, and splits those that are too large.
 type rdbReader struct {
 	*codec.Decoder
 	settings
@@ -112,7 +112,7 @@ func (r *rdbReader) readSettings() {
 	}
 	hasSource := r.numberSince(withChunks, 0) != 0
 	if hasSource {
-		r.put(sourceName, r.ModuleText(), 0)
+		r.put(sourceName, r.linkedKey(), 0)
 	}
 	if r.has(withIgnore) {
 		r.ignoreTime, r.ignoreValue = int64(r.ModuleNumber()), r.ModuleDouble()
@@ -121,6 +121,15 @@ func (r *rdbReader) readSettings() {
 		r.Fail("a time series has invalid options")
 	}
 	r.put(settingsName, r.settings.append(nil), int(unsafe.Sizeof(Series{})))
+}
+
+// linkedKey reads the key of a rule's other end.
+func (r *rdbReader) linkedKey() []byte {
+	key := r.ModuleText()
+	if max(len(key), len(r.Name)) > MaxLinkBytes {
+		r.Fail("a key of a compaction rule exceeds %d bytes", MaxLinkBytes)
+	}
+	return key
 }
 
 func (r *rdbReader) readLabels() {
@@ -167,14 +176,27 @@ func (r *rdbReader) readCompressed() {
 	if size != uint64(len(in.Data)) || in.Bytes() > len(in.Data) {
 		r.failChunk()
 	}
-	for more := true; count > 0 && r.Err() == nil; count-- {
-		if !more {
-			r.failChunk()
+	if count == 0 || r.Err() != nil {
+		return
+	}
+	r.add(in.First)
+	if in.Bytes() <= maxChunkBytes {
+		for uint64(st.Count) < count && in.Next(&st, math.MaxInt64) {
 		}
-		r.add(st.Last)
-		more = in.Next(&st, math.MaxInt64)
+		r.chunk.Data, r.previous = append(r.chunk.Data[:0], in.Data[:st.Bytes()]...), st.Last.Time
+		r.chunk.Truncate(st)
+	} else if r.Charge(int(min(count, uint64(bits)))*encodingCost, 0) {
+		for uint64(st.Count) < count && r.Err() == nil && in.Next(&st, math.MaxInt64) {
+			r.add(st.Last)
+		}
+	}
+	if uint64(st.Count) != count {
+		r.failChunk()
 	}
 }
+
+// encodingCost is the number of bytes of the decoder's budget that stand for the time to encode a sample again.
+const encodingCost = 4
 
 func (r *rdbReader) failChunk() { r.Fail("a time series has a corrupt chunk") }
 

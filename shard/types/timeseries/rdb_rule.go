@@ -49,7 +49,7 @@ func (w *rdbWriter) rule(r *rule) {
 
 func (r *rdbReader) readRules() {
 	for number := range r.number("number of rules", MaxRules) {
-		read := rule{destination: copyKey(r.ModuleText())}
+		read := rule{destination: copyKey(r.linkedKey())}
 		read.Duration, read.Align = int64(r.ModuleNumber()), int64(r.numberSince(withAlignment, 0))
 		read.Func, read.start = aggregate.Func(r.number("function", math.MaxUint8)), int64(r.ModuleNumber())
 		read.Count = min(r.numberSince(withNaN, 1), 1)

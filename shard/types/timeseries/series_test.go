@@ -38,8 +38,12 @@ func newSeriesHarness(t testing.TB) seriesHarness {
 
 // run runs a command or a step. The arguments may hold several words.
 func (h seriesHarness) run(name string, args ...any) string {
-	r := engine.Request{Cmd: h.Table.Find(name), Key: 1, Now: h.Now, Out: &reply.Writer{Proto: reply.RESP2}}
-	r.Args = bytes.Fields(fmt.Appendln([]byte(name+" k "), args...))
+	return h.runArgs(bytes.Fields(fmt.Appendln([]byte(name+" k "), args...))...)
+}
+
+func (h seriesHarness) runArgs(args ...[]byte) string {
+	r := engine.Request{Cmd: h.Table.Find(string(args[0])), Args: args, Key: 1, Now: h.Now}
+	r.Out = &reply.Writer{Proto: reply.RESP2}
 	r.Slot = h.Engine.KS.SlotOf(r.Args[1])
 	h.Engine.Step(&r, h.Journal)
 	return string(r.Out.Buf)
@@ -273,5 +277,36 @@ func TestFractionsHaveTheirShortestForm(t *testing.T) {
 		if got, want := string(w.Buf), "+"+strconv.FormatFloat(value, 'f', -1, 64)+"\r\n"; got != want {
 			t.Fatalf("got %s, want %s", got, want)
 		}
+	}
+}
+
+// TestDestinationDiscardsSamples is not a recorded case, because Redis sends a surplus reply for each such sample.
+func TestDestinationDiscardsSamples(t *testing.T) {
+	source, destination := newSeriesHarness(t), newSeriesHarness(t)
+	source.run("ts.create")
+	source.run("~tsaddrule", "d AGGREGATION sum 10")
+	destination.run("ts.create", "IGNORE 15 5")
+	destination.run("~tssetsource", "s")
+	source.run("~tsadd", 0, 1)
+	for time := 10; time <= 30; time += 10 {
+		change, _ := reply.Parse(reply.SkipValue(reply.SkipValue([]byte(source.run("~tsadd", time, 1)))))
+		destination.runArgs([]byte("~tscompact"), []byte("k"), []byte("s"), change.Bulk)
+	}
+	sampleModel{0: 1, 20: 1}.check(destination, 0, math.MaxInt64)
+}
+
+// TestLongKeyIsNotRepeatedForEachChunk checks the size of the operations that a payload is decoded to.
+func TestLongKeyIsNotRepeatedForEachChunk(t *testing.T) {
+	h := newSeriesHarness(t)
+	for i := range 300 {
+		h.run("~tsadd", i, 1, "CHUNK_SIZE 48 UNCOMPRESSED")
+	}
+	entry, size := &keyspace.Entry{Name: make([]byte, 1<<20)}, 0
+	err := rdb.ReadPayload(rdb.AppendFooter(h.dump()), entry, h.Config, 0, true, func(ops []byte) []byte {
+		size += len(ops)
+		return nil
+	})
+	if err != nil || size > 2*len(entry.Name) {
+		t.Errorf("%d bytes: %v", size, err)
 	}
 }

@@ -19,7 +19,7 @@ func (d *Decoder) PutBytes(offset int, b []byte) {
 		return
 	}
 	for part := range slices.Chunk(b, BatchBytes) {
-		if offset >= BatchBytes && len(d.Ops) >= BatchBytes { // A short value is never divided between batches.
+		if offset >= BatchBytes && d.BatchIsFull() { // A short value is never divided between batches.
 			d.Flush()
 		}
 		d.Ops = keyspace.AppendBytes(d.Ops, offset, part)

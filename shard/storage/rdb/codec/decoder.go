@@ -68,6 +68,10 @@ func (d *Decoder) Value(kind keyspace.Kind, typeName string, f *Format) (empty b
 // Open starts the current value as an empty large value or an empty string.
 func (d *Decoder) Open() { d.Ops = d.AppendLarge(d.Ops, d.kind, d.Config.ListMaxSize) }
 
+// BatchIsFull reports whether a large value should continue in a new batch. Each batch repeats the key, so a long key
+// makes them larger.
+func (d *Decoder) BatchIsFull() bool { return len(d.Ops) >= max(BatchBytes, 2*len(d.Name)) }
+
 // Reopen starts a new batch in ops, which continues the current value.
 func (d *Decoder) Reopen(ops []byte) {
 	if d.isBytes {
@@ -89,7 +93,7 @@ func (d *Decoder) Put(name, val []byte) {
 	default:
 		d.Ops = keyspace.AppendElement(d.Ops, name, val)
 	}
-	if len(d.Ops) >= BatchBytes {
+	if d.BatchIsFull() {
 		d.Flush()
 	}
 }
