@@ -219,7 +219,8 @@ func TestSeriesFromUpstream(t *testing.T) {
 func TestCheckOfBackfilledDestination(t *testing.T) {
 	t.Parallel()
 	source, node := target.StartRedis8WithModules(t, "--repl-diskless-sync-delay", "0").Addr, startNode(t).Addr
-	writeModules(t, source, "TS.CREATE s|TS.CREATE d|TS.CREATERULE s d AGGREGATION avg 10|TS.MADD s 1 1 s 31 2 s 15 7")
+	writeModules(t, source, "TS.CREATE s|TS.CREATE d RETENTION 5|TS.CREATERULE s d AGGREGATION avg 10|"+
+		"TS.MADD s 1 1 s 31 2 s 15 7")
 	troupeImport(t, node, 0, "", "redis://"+source, "--yes")
 	troupeImport(t, node, 0, "are equal", "check")
 }

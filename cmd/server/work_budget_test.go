@@ -49,7 +49,7 @@ var expensiveCommands = map[string][]string{
 	"TSDB-TYPE": {
 		"x27000 TS.ADD K # nan CHUNK_SIZE 48 UNCOMPRESSED", "~TSINFO K 1 DEBUG",
 		rangeStep("0 0 AGGREGATION twa 1 EMPTY", 0), rangeStep("0 0 AGGREGATION twa 1", timeseries.Reverse),
-		"~TSLOOKUP x100 a=(" + strings.Repeat("#,", 400) + "b)",
+		"~TSLOOKUP x100 a=(" + strings.Repeat("value-#,", 90) + "b)",
 	},
 }
 

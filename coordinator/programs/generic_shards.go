@@ -28,6 +28,12 @@ var broadcastCommands = []saga.Command{
 
 // runOnAllShards runs one step on every shard that the command applies to.
 func runOnAllShards(t *saga.Tx, name string, args ...[]byte) []saga.Step {
+	steps := stepsForAllShards(t, name, args...)
+	t.Do(steps)
+	return steps
+}
+
+func stepsForAllShards(t *saga.Tx, name string, args ...[]byte) []saga.Step {
 	cmd := t.Find(name)
 	args = append([][]byte{nil}, args...)
 	steps := t.Steps(t.Shards())[:0]
@@ -36,7 +42,6 @@ func runOnAllShards(t *saga.Tx, name string, args ...[]byte) []saga.Step {
 			steps = append(steps, saga.Step{Cmd: cmd, Args: args, Shard: i})
 		}
 	}
-	t.Do(steps)
 	return steps
 }
 

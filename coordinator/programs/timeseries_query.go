@@ -61,12 +61,10 @@ type seriesSearch struct {
 // program must not lock further keys afterwards, because they might show a transaction that has added a match.
 func findSeries(t *saga.Tx, q *timeseries.Query) []matchedSeries {
 	s := seriesSearch{t: t, query: q}
+	t.Mode().RestartIfLarge(argbuf.Size(q.Expressions) * t.Shards() / comparisonsPerElement)
 	if !t.Mode().Coordinated() { // An inline call holds all shards until it ends.
 		return s.lockMatches(s.lookUp())
 	}
-	copies := argbuf.Size(q.Expressions) * t.Shards()
-	t.Mode().RestartIfLarge(copies / comparisonsPerElement)
-	t.Reserve(copies)
 	for lookups := 0; lookups < maxOptimisticLookups && !t.Nested; lookups++ {
 		matches := s.lockMatches(s.lookUp())
 		outdated := s.compareCounts()
@@ -78,10 +76,26 @@ func findSeries(t *saga.Tx, q *timeseries.Query) []matchedSeries {
 	return s.lockMatches(s.lookUp())
 }
 
+// maxFilterBytesPerRound limits the copies of a filter in one round. If all shards worked on a long filter at once,
+// they would starve the other goroutines of their node.
+const maxFilterBytesPerRound = 128 << 10
+
+// askShards runs a step with the query's filter on every shard.
+func (s *seriesSearch) askShards(name string) []saga.Step {
+	steps := stepsForAllShards(s.t, name, s.query.Expressions...)
+	for round := range slices.Chunk(steps, max(1, maxFilterBytesPerRound/argbuf.Size(s.query.Expressions))) {
+		s.t.Do(round)
+		if len(round) < len(steps) {
+			s.t.Mode().Yield()
+		}
+	}
+	return steps
+}
+
 // lookUp returns the sorted keys that the shards' indexes list for the filter, and notes the change counts.
 func (s *seriesSearch) lookUp() (keys [][]byte) {
 	s.counts = make([]timeseries.ChangeCounts, s.t.Shards())
-	for _, step := range runOnAllShards(s.t, "~tslookup", s.query.Expressions...) {
+	for _, step := range s.askShards("~tslookup") {
 		header, rest := reply.Parse(step.Reply)
 		counts, rest := reply.Parse(rest)
 		s.counts[step.Shard] = counts.Bulk
@@ -134,7 +148,7 @@ func (s *seriesSearch) appendMatches(matches []matchedSeries, keys [][]byte) []m
 
 // compareCounts reports whether a series may have begun to match since the last lookup.
 func (s *seriesSearch) compareCounts() (outdated bool) {
-	return slices.ContainsFunc(runOnAllShards(s.t, "~tschanges", s.query.Expressions...), func(step saga.Step) bool {
+	return slices.ContainsFunc(s.askShards("~tschanges"), func(step saga.Step) bool {
 		counts, _ := reply.Parse(step.Reply)
 		return timeseries.ChangeCounts(counts.Bulk).MayHaveNewMatch(s.counts[step.Shard])
 	})

@@ -62,11 +62,22 @@ func TestQuerySeesEqualExpiriesTogether(t *testing.T) {
 }
 
 func TestFilterLimits(t *testing.T) {
-	const tooLarge = "-ERR TSDB: a filter can have at most 128 expressions, of 256 KiB in all"
+	const tooLarge = "-ERR TSDB: a filter can have at most 128 expressions, 10000 values and 256 KiB"
 	n := newLocalNode(t, 1)
 	n.expect("TS.QUERYINDEX"+strings.Repeat(" a=b", 128), "*0")
 	n.expect("TS.QUERYINDEX"+strings.Repeat(" a=b", 129), tooLarge)
 	n.expect("TS.QUERYINDEX a="+strings.Repeat("b", 256<<10), tooLarge)
+	n.expect("TS.QUERYINDEX a=(b"+strings.Repeat(",b", 10_000)+")", tooLarge)
+}
+
+func TestLongFilterVisitsShardsInTurn(t *testing.T) {
+	n := newLocalNode(t, 8)
+	n.env.Chunks.MaxInline = maxFilterBytesPerRound
+	n.do("TS.CREATE x LABELS a b")
+	got := n.runRemote(2, words("TS.QUERYINDEX a=(c"+strings.Repeat("c", maxFilterBytesPerRound/3)+",b)"))
+	if got.reply != "*1 $1 x" || !slices.Contains(got.kinds, "run 2") {
+		t.Errorf("got %s after the rounds %v", got.reply, got.kinds)
+	}
 }
 
 func TestLargeQueriesDoNotRunInline(t *testing.T) {

@@ -1,6 +1,10 @@
 package saga
 
-import "github.com/troupedb/troupe/shard/engine"
+import (
+	"runtime"
+
+	"github.com/troupedb/troupe/shard/engine"
+)
 
 // ChunkLimits bounds how long a command on large values keeps other clients waiting. Such a command leaves the event
 // loop, runs in coordinated mode with locks on its own keys only, and splits its work into short steps. Each step
@@ -48,6 +52,14 @@ func (m Mode) Logged() bool { return !m.t.env.Log.Disabled() }
 func (m Mode) ThrottleLog() {
 	if m.Logged() && !m.t.exec.mustNotBlock() {
 		m.t.env.Log.Throttle()
+	}
+}
+
+// Yield lets other goroutines run between two expensive rounds. Go's scheduler otherwise prefers the goroutines that
+// those rounds wake to one that it has preempted, which may hold a shard. It does nothing on an event loop.
+func (m Mode) Yield() {
+	if !m.t.exec.mustNotBlock() {
+		runtime.Gosched()
 	}
 }
 

@@ -58,11 +58,12 @@ const (
 	probeEntries
 	probePending
 	probeArray
-	probeVectorSet // one page of names
-	probeVectors   // the vectors and attributes of those names
-	probeSize      // the source's memory for a value of a module
-	probeModule    // see moduleReader
-	probeSeries    // the options, labels and rules of a time series
+	probeVectorSet  // one page of names
+	probeVectors    // the vectors and attributes of those names
+	probeSize       // the source's memory for a value of a module
+	probeModule     // see moduleReader
+	probeSeries     // the options, labels and rules of a time series
+	probeLastSample // of a destination with a retention, which is in length
 	probeSamples
 	probeOpenBucket // the sample that a rule will add to its destination next
 	probeLibraries
@@ -129,7 +130,7 @@ func (p probe) sourceRequests(relativeTTL bool) []request {
 			{"ARSCAN", k, cmp.Or(p.cursor, "0"), cmp.Or(p.lastID, maxArrayIndex), "LIMIT", count}}
 	case probeVectorSet, probeVectors:
 		return p.vectorRequests()
-	case probeSeries, probeSamples, probeOpenBucket:
+	case probeSeries, probeLastSample, probeSamples, probeOpenBucket:
 		return []request{p.seriesRequest()}
 	case probeSize:
 		return []request{{"MEMORY", "USAGE", k}}
@@ -255,7 +256,7 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 		return moduleReaders[p.keyType].same(sourceReply, localReply)
 	case probeSeries:
 		return sameSeries(sourceReply[0], localReply[0])
-	case probeSamples, probeOpenBucket:
+	case probeLastSample, probeSamples, probeOpenBucket:
 		return slices.EqualFunc(sourceReply[0].Elems, localReply[0].Elems, sameSample)
 	case probeVectors:
 		return slices.EqualFunc(sourceReply, localReply, sameVectorOrAttributes)
@@ -323,7 +324,7 @@ func (p probe) next(sourceReply []client.Value, fieldExpiry bool) (probes []prob
 		hasNext = p.advanceInArray(sourceReply[1], sourceReply[3].Elems)
 	case probeVectorSet:
 		return p.vectorProbes(sourceReply)
-	case probeSeries, probeSamples:
+	case probeSeries, probeLastSample, probeSamples:
 		return p.seriesProbes(sourceReply[0])
 	case probeEntries, probePending:
 		if page := sourceReply[0].Elems; len(page) == pageElements {

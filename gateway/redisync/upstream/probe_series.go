@@ -24,20 +24,30 @@ func (p probe) seriesRequest() request {
 	switch p.kind {
 	case probeSamples:
 		return request{"TS.RANGE", p.key, itoa(p.offset), "+", "COUNT", itoa(pageSamples)}
+	case probeLastSample:
+		return request{"TS.REVRANGE", p.key, "-", "+", "COUNT", "1"}
 	case probeOpenBucket:
 		return request{"TS.REVRANGE", p.key, "-", "+", "LATEST", "COUNT", "1"}
 	}
 	return request{"TS.INFO", p.key}
 }
 
-// seriesProbes returns the probes that follow a probeSeries or a probeSamples.
+// seriesProbes returns the probes that follow one of a time series.
 func (p probe) seriesProbes(sourceReply client.Value) (probes []probe) {
-	if p.kind == probeSeries {
+	samples := probe{kind: probeSamples, key: p.key}
+	switch p.kind {
+	case probeSeries:
 		info := replyFields(sourceReply)
 		if _, ok := sourceOf(info); ok {
 			probes = append(probes, probe{kind: probeOpenBucket, key: p.key})
+			if retention := replyInt(info["retentionTime"]); retention > 0 {
+				return append(probes, probe{kind: probeLastSample, key: p.key, length: retention})
+			}
 		}
-		return append(probes, probe{kind: probeSamples, key: p.key})
+		return append(probes, samples)
+	case probeLastSample: // Redis still shows expired samples while its last timestamp is out of date; see sameSeries.
+		samples.offset = max(0, replyInt(replyElem(replyElem(sourceReply, 0), 0))-p.length)
+		return []probe{samples}
 	}
 	last := replyInt(replyElem(replyElem(sourceReply, pageSamples-1), 0))
 	if len(sourceReply.Elems) < pageSamples || last == math.MaxInt64 {

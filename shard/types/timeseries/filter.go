@@ -1,6 +1,8 @@
 package timeseries
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,12 +11,12 @@ import (
 )
 
 // A filter is limited because every shard receives it, and compares each expression with each label of a candidate.
-const maxFilterExpressions, maxFilterBytes = 128, 256 << 10
+const maxFilterExpressions, maxFilterValues, maxFilterBytes = 128, 10_000, 256 << 10
 
 const (
 	errFilter         reply.Error = "ERR TSDB: failed parsing labels"
 	errNoMatcher      reply.Error = "ERR TSDB: please provide at least one matcher"
-	errFilterTooLarge reply.Error = "ERR TSDB: a filter can have at most 128 expressions, of 256 KiB in all"
+	errFilterTooLarge reply.Error = "ERR TSDB: a filter can have at most 128 expressions, 10000 values and 256 KiB"
 )
 
 // Filter selects the series whose labels satisfy all of its matchers. At least one of those is positive.
@@ -34,7 +36,12 @@ func ParseFilter(expressions [][]byte) (Filter, reply.Error) {
 		return nil, errFilterTooLarge
 	}
 	f := make(Filter, len(expressions))
+	values := 0
 	for i, expression := range expressions {
+		values += 1 + bytes.Count(expression, []byte(","))
+		if values > maxFilterValues {
+			return nil, errFilterTooLarge
+		}
 		m, ok := parseMatcher(string(expression))
 		if !ok {
 			return nil, errFilter
@@ -70,6 +77,19 @@ func parseValueList(text string) (values []string, ok bool) {
 	values = strings.Split(list, ",")
 	slices.Sort(values)
 	return slices.Compact(values), closed && values[0] != "" && !strings.ContainsAny(list, "()")
+}
+
+// sortLists returns the expressions from which f was parsed, with their lists sorted. Each shard then parses them in
+// linear time.
+func (f Filter) sortLists(expressions [][]byte) [][]byte {
+	sorted := slices.Clone(expressions)
+	for i, m := range f {
+		if len(m.values) > 1 {
+			head := sorted[i][:bytes.LastIndexByte(sorted[i], '(')]
+			sorted[i] = fmt.Appendf(nil, "%s(%s)", head, strings.Join(m.values, ","))
+		}
+	}
+	return sorted
 }
 
 // isPositive reports whether the label index can list all series that satisfy m.

@@ -70,11 +70,14 @@ func stepLookup(c *engine.Ctx) {
 func (f Filter) mostSelective(c *engine.Ctx) (best matcher, lowest int) {
 	lowest = math.MaxInt
 	for _, m := range f {
+		if !m.isPositive() {
+			continue
+		}
 		weight := 0
 		for _, value := range m.values {
 			weight += c.KS.LabelWeight(int(c.Key.DB), Label{Name: m.name, Value: value})
 		}
-		if m.isPositive() && weight < lowest {
+		if weight < lowest {
 			best, lowest = m, weight
 		}
 	}

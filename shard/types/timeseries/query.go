@@ -90,8 +90,10 @@ func ParseMRange(command string, args [][]byte) (q *Query, err reply.Error) {
 }
 
 func (q *Query) parseFilter(expressions [][]byte) (err reply.Error) {
-	q.Expressions = expressions
 	q.Filter, err = ParseFilter(expressions)
+	if err == "" {
+		q.Expressions = q.Filter.sortLists(expressions)
+	}
 	return err
 }
 

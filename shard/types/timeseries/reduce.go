@@ -1,9 +1,7 @@
 package timeseries
 
 import (
-	"container/heap"
 	"math"
-	"slices"
 
 	"github.com/troupedb/troupe/shard/data/aggregate"
 	"github.com/troupedb/troupe/shard/data/gorilla"
@@ -11,54 +9,79 @@ import (
 )
 
 // WriteReduced writes the samples of a group: for each timestamp, the query's reducer applied to the sources' values.
-// The sources are sorted by time, in descending order if reverse is set. It modifies the list of sources.
+// The sources are sorted by time, in descending order if reverse is set.
 func (q *Query) WriteReduced(w *reply.Writer, sources [][]gorilla.Sample, reverse bool) {
-	h := &sourceHeap{slices.DeleteFunc(sources, func(s []gorilla.Sample) bool { return len(s) == 0 }), reverse}
-	heap.Init(h)
+	h := newSourceHeap(sources, reverse)
 	start, n := len(w.Buf), 0
-	for ; h.Len() > 0 && int64(n) < q.Range.Count && !w.Exceeded(); n++ {
+	for ; len(h.entries) > 0 && int64(n) < q.Range.Count && !w.Exceeded(); n++ {
 		WriteSample(w, h.reduceNext(q.Reducer))
 	}
 	w.ArrayAt(start, n)
 }
 
-// sourceHeap orders lists of samples, none of which is empty, by their first timestamps.
+// sourceHeap is a binary heap of the sources that have samples left. It does not use container/heap, because it is
+// adjusted once for each sample.
 type sourceHeap struct {
 	sources [][]gorilla.Sample
-	reverse bool
+	entries []heapEntry
+	sign    int64 // -1 for descending order, and otherwise 1
+}
+
+type heapEntry struct {
+	key          int64 // the timestamp of the next sample, times the sign
+	source, next int   // the position of that sample
+}
+
+func newSourceHeap(sources [][]gorilla.Sample, reverse bool) *sourceHeap {
+	h := &sourceHeap{sources: sources, sign: 1}
+	if reverse {
+		h.sign = -1
+	}
+	for i, samples := range sources {
+		if len(samples) > 0 {
+			h.entries = append(h.entries, heapEntry{key: h.sign * samples[0].Time, source: i})
+		}
+	}
+	for i := len(h.entries)/2 - 1; i >= 0; i-- {
+		h.siftDown(i)
+	}
+	return h
 }
 
 // reduceNext removes the samples with the next timestamp, and combines them.
 func (h *sourceHeap) reduceNext(reducer aggregate.Func) gorilla.Sample {
-	time, a := h.sources[0][0].Time, aggregate.Accumulator{Func: reducer}
-	for h.Len() > 0 && h.sources[0][0].Time == time {
-		a.Add(h.sources[0][0])
-		if len(h.sources[0]) == 1 {
-			heap.Pop(h)
-		} else {
-			h.sources[0] = h.sources[0][1:]
-			heap.Fix(h, 0)
-		}
+	key, a := h.entries[0].key, aggregate.Accumulator{Func: reducer}
+	for len(h.entries) > 0 && h.entries[0].key == key {
+		a.Add(h.pop())
 	}
 	if reducer == aggregate.Sum && a.Empty() { // Unlike an empty bucket, a timestamp with only NaNs has no sum.
-		return gorilla.Sample{Time: time, Value: math.NaN()}
+		return gorilla.Sample{Time: h.sign * key, Value: math.NaN()}
 	}
-	return gorilla.Sample{Time: time, Value: a.Result()}
+	return gorilla.Sample{Time: h.sign * key, Value: a.Result()}
 }
 
-func (h *sourceHeap) Len() int      { return len(h.sources) }
-func (h *sourceHeap) Swap(i, j int) { h.sources[i], h.sources[j] = h.sources[j], h.sources[i] }
-func (h *sourceHeap) Push(s any)    { h.sources = append(h.sources, s.([]gorilla.Sample)) }
-
-func (h *sourceHeap) Less(i, j int) bool {
-	if h.reverse {
-		i, j = j, i
+// pop removes the next sample.
+func (h *sourceHeap) pop() gorilla.Sample {
+	top, last := &h.entries[0], len(h.entries)-1
+	rest := h.sources[top.source][top.next:]
+	if len(rest) > 1 {
+		top.key, top.next = h.sign*rest[1].Time, top.next+1
+	} else {
+		*top, h.entries = h.entries[last], h.entries[:last]
 	}
-	return h.sources[i][0].Time < h.sources[j][0].Time
+	h.siftDown(0)
+	return rest[0]
 }
 
-func (h *sourceHeap) Pop() any {
-	last := h.sources[h.Len()-1]
-	h.sources = h.sources[:h.Len()-1]
-	return last
+func (h *sourceHeap) siftDown(i int) {
+	e := h.entries
+	for child := 2*i + 1; child < len(e); i, child = child, 2*child+1 {
+		if child+1 < len(e) && e[child+1].key < e[child].key {
+			child++
+		}
+		if e[i].key <= e[child].key {
+			return
+		}
+		e[i], e[child] = e[child], e[i]
+	}
 }

@@ -407,7 +407,9 @@ const replayAdvice = `The difference can return if the source's clients use one 
   JSON.*, with repeated or nested matches, with some filters, or if the command fails partway
   TS.INCRBY and TS.DECRBY without a TIMESTAMP, whose time Redis does not replicate
   TS.*, if the settings ts-* differ, or if a writer may not access the destination of a rule
-  Late samples and TS.DEL, in a series with rules that has NaN values or uses countnan
+  TS.DEL in a series with rules, and late samples if it also has NaN values or uses countnan
+  TS.ALTER, if it raises a retention
+  TS.ADD and TS.INCRBY of a new key without a hash tag, in a Redis Cluster with ts-compaction-policy
   EVAL and EVALSHA, if a source before Redis 7.0 replicates scripts instead of their effects
 Suspend these commands until the switch.`
 
