@@ -30,7 +30,7 @@ type LabeledLink struct {
 	entry  *labelEntry // nil if the value has no labels or is not stored under a key
 }
 
-func (l *LabeledLink) labeledLink() *LabeledLink { return l }
+func (l *LabeledLink) labeledLink() *LabeledLink { return l } //nolint:unused // Other packages embed it.
 
 // Labels returns the labels, in which a name may repeat. The caller must not modify them.
 func (l *LabeledLink) Labels() []Label { return l.labels }
