@@ -192,7 +192,13 @@ func candidateValues(p *parameter) []string {
 		return []string{fmt.Sprint(max(k.min, 0)), fmt.Sprint(min(k.max, 2000000))}
 	case filterInteger:
 		return []string{fmt.Sprint(k.max)}
-	case errorRate:
+	case chunkSize:
+		return []string{"64"}
+	case namedEnum:
+		return slices.Clone(k.choices)
+	case compactionPolicy:
+		return []string{"max:1s:0"}
+	case errorRate, valueDifference:
 		return []string{"0.1"}
 	case enum:
 		return slices.Clone(k)
