@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"context"
 	"math/rand/v2"
 	"net"
@@ -17,12 +18,12 @@ type faultyConn struct {
 	net.Conn
 	writes *atomic.Int64
 	fault  func(conn net.Conn, request []byte)
-	// from, unless it is empty, is replaced with to in every second write.
+	// from, unless it is empty, is replaced with to in every second write, and in the only one that creates rules.
 	from, to string
 }
 
 func (c faultyConn) Write(b []byte) (int, error) {
-	if c.from != "" && rand.IntN(2) == 0 {
+	if c.from != "" && (rand.IntN(2) == 0 || bytes.Contains(b, []byte("TS.CREATERULE"))) {
 		_, err := c.Conn.Write([]byte(strings.ReplaceAll(string(b), c.from, c.to)))
 		return len(b), err
 	}
