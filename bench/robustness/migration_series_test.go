@@ -83,7 +83,6 @@ func TestImportOfSeries(t *testing.T) {
 
 // withSeriesServers runs a test with a server that has the real module, and with a node in place of that server.
 func withSeriesServers(t *testing.T, test func(t *testing.T, server string)) {
-	slowtest.BeforeMerge(t)
 	t.Parallel()
 	t.Run("Troupe", func(t *testing.T) { test(t, startNode(t).Addr) })
 	t.Run("Redis", func(t *testing.T) {
@@ -188,6 +187,7 @@ func expectSeriesToFollow(t *testing.T, master, replica, first string) {
 
 // TestSeriesGoDownstream checks rules between nodes, with a downstream server that has other defaults.
 func TestSeriesGoDownstream(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	withSeriesServers(t, func(t *testing.T, server string) {
 		node := startCluster(t, 3, "--shards", "6").nodes[0].addr()
 		runLines(t, server, "CONFIG SET ts-retention-policy 5 ts-duplicate-policy last ts-chunk-size-bytes 64 "+
@@ -202,6 +202,7 @@ func TestSeriesGoDownstream(t *testing.T) {
 
 // TestSeriesFromUpstream checks that the commands on a destination stay in order with those on its source.
 func TestSeriesFromUpstream(t *testing.T) {
+	slowtest.BeforeMerge(t)
 	withSeriesServers(t, func(t *testing.T, server string) {
 		node := startCluster(t, 3, "--shards", "6").nodes[0].addr()
 		long := "TS.CREATE long|TS.MADD" // The check needs several pages for this series.
