@@ -40,8 +40,8 @@ func ruleCommands(r *rand.Rand, funcs ...string) (lines []string) {
 	return lines
 }
 
-// TestRulesMatchRanges checks that a destination always equals the aggregation of its source. That is not so for TWA,
-// because as in Redis, a late sample does not change the neighboring buckets.
+// TestRulesMatchRanges checks that a destination always equals the aggregation of its source. It excludes TWA, because
+// a late sample also affects the neighboring buckets, which neither Troupe nor Redis recomputes.
 func TestRulesMatchRanges(t *testing.T) {
 	slowtest.BeforeMerge(t)
 	nodes, _ := startNodes(t, make([]string, 2))

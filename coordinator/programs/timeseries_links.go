@@ -77,7 +77,7 @@ func (value copySource) stepsAfterRename(t *saga.Tx, src, dst []byte) (steps []s
 	if !value.mayBeSeries() {
 		return nil
 	}
-	links, _ := readLinks(t, src)
+	links, _ := readLinks(t, src) // An error means that the value is not a series, and so has no links.
 	checkLinkedKey(t, dst, len(links.isValid))
 	if len(links.isValid) > 0 {
 		t.Do([]saga.Step{tsStep(t, "~tsrenaming", src, dst), tsStep(t, "~tssequence", dst)})
@@ -97,7 +97,7 @@ func (value copySource) stepsAfterCopy(t *saga.Tx, src, dst []byte) []saga.Step 
 	if !value.mayBeSeries() {
 		return nil
 	}
-	links, _ := storedLinks(t, src)
+	links, _ := storedLinks(t, src) // An error means that the value is not a series, and so has no links.
 	checkLinkedKey(t, dst, len(links))
 	return unlinkSteps(t, dst, links)
 }

@@ -105,9 +105,6 @@ func TestSlicedRangesEqualWholeRanges(t *testing.T) {
 
 func TestRandomRangesEqualTheModule(t *testing.T) {
 	conn, n := redistest.Dial(t, target.StartRedis8WithModules(t).Addr), newLargeNode(t)
-	if conn.Raw("TS.CREATE", "k")[0] == '-' {
-		t.Skip("RedisTimeSeries is not among the modules")
-	}
 	for seed := range 300 {
 		g := newRangeGenerator(seed, true)
 		n.proto = uint8(reply.RESP2 + g.IntN(2))

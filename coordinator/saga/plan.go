@@ -5,7 +5,8 @@ import (
 )
 
 // Plan is a program whose steps are known before it runs. No step depends on the reply of another, so all of them run
-// in one round and no coroutine is needed. The client's reply is built from their replies.
+// in one round and no coroutine is needed, unless the plan has a FollowUp. The client's reply is built from their
+// replies.
 type Plan struct {
 	// Fits reports whether the plan can execute the call. If it is nil, the plan fits every call.
 	Fits func(*Call) bool

@@ -6,9 +6,9 @@ import (
 	"math/bits"
 )
 
-// Plausible reports whether a state from an untrusted source suits a chunk with the given first timestamp and length of
-// data. The methods of that chunk are then safe to call. If its data is corrupt, it appears to have other or fewer
-// samples, whose timestamps still increase and lie between First and Last.
+// Plausible checks an untrusted state against its chunk's first timestamp and data length, without decoding the data.
+// If it returns true, the chunk's methods are safe to call. Corrupt data can then yield wrong or missing samples, but
+// their timestamps still increase and lie between First and Last.
 func (st *State) Plausible(first int64, length int) bool {
 	return st.Count > 0 && st.Bits >= 0 && st.Count-1 <= st.Bits/2 && st.Bytes() == length &&
 		0 <= first && first <= st.Last.Time && int(st.Leading)+int(st.Trailing) <= 64

@@ -305,7 +305,7 @@ func (r *reader) flushPartial() {
 	switch {
 	case r.skipped, r.expired():
 		r.Ops = r.Ops[:r.keyStart]
-	case len(r.Ops) >= codec.BatchBytes:
+	case r.BatchIsFull():
 		r.batches[r.shard] = r.Ops
 		r.flushShard(r.shard)
 		r.Reopen(r.batches[r.shard])

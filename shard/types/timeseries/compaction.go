@@ -57,8 +57,8 @@ func (c compactor) appended(r *rule, sample gorilla.Sample) {
 	c.setBucket(r, &open, c.buffers)
 }
 
-// changed applies a rule after a change to the bucket that contains the given time. It returns false if that is a
-// closed bucket in which no sample counts.
+// changed recomputes the bucket that contains the given time, and updates the rule or its destination. If the bucket is
+// closed and now empty, it updates neither and returns false.
 func (c compactor) changed(r *rule, time int64) (remains bool) {
 	switch b := c.recompute(r, time); {
 	case b.start == r.Start(c.last.Last.Time):
@@ -169,7 +169,7 @@ func stepCompact(c *engine.Ctx) {
 	s, exists := lookup(c)
 	switch {
 	case kind == createDestination && !exists:
-		var d definition
+		var d definition // The source has validated it; see checkPolicy.
 		d.settings, _ = decodeSettings(change.next(settingsBytes))
 		d.labels, _ = decodeLabels(change)
 		d.store(c).setSource(copyKey(source))

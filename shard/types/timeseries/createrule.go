@@ -57,7 +57,7 @@ func parseRule(args [][]byte) (r rule, err reply.Error) {
 
 func stepAddRule(c *engine.Ctx) {
 	if s, ok := find(c); ok {
-		r, _ := parseRule(c.Args)
+		r, _ := parseRule(c.Args) // The program has called CheckRule.
 		s.addRule(r)
 		c.Changed(engine.NotifyModule, "ts.createrule:src")
 		c.Out.OK()

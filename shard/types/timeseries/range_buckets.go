@@ -133,9 +133,9 @@ func (s *rangeScan) finishBuckets() bool {
 // minRowBytes is the size of the shortest row. It lets a query with far too many empty buckets fail at once.
 const minRowBytes = len("*2\r\n:0\r\n+0\r\n")
 
-// fill writes the empty buckets up to the given time, if the query asks for them. Without TWA, those lie between two
-// samples of the result. With TWA, they lie between two numbers of the series. It returns false if the slice ends
-// first.
+// fill writes the empty buckets up to the given time if the query has the option EMPTY. A bucket is written only if it
+// lies between two samples that the query selects or, for TWA, between any two samples that are not NaN. fill returns
+// false if it must continue in the next slice.
 func (s *rangeScan) fill(until int64) bool {
 	from, to := s.Unwritten, until
 	if s.reverse {

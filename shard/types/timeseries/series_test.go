@@ -3,7 +3,6 @@ package timeseries_test
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"math"
@@ -218,13 +217,19 @@ func filledHarness(t testing.TB, options string) seriesHarness {
 }
 
 func FuzzPayload(f *testing.F) {
-	f.Add(filledHarness(f, "RETENTION 100 LABELS a b").dump())
-	f.Add(filledHarness(f, "UNCOMPRESSED").dump())
-	f.Fuzz(func(t *testing.T, payload []byte) {
-		if len(payload) < 10 || payload[0] != codec.TypeModule ||
-			codec.ModuleName(binary.BigEndian.Uint64(payload[2:])) != timeseries.Type.Name {
-			t.Skip("another type")
+	header := func(version uint8) []byte {
+		return codec.AppendModuleID([]byte{codec.TypeModule}, timeseries.Type.Name, int(version))
+	}
+	const current = uint8(9)
+	for _, options := range []string{"RETENTION 100 LABELS a b", "UNCOMPRESSED"} {
+		items, ok := bytes.CutPrefix(filledHarness(f, options).dump(), header(current))
+		if !ok {
+			f.Fatal("the payload has an unexpected header")
 		}
+		f.Add(current, items)
+	}
+	f.Fuzz(func(t *testing.T, version uint8, items []byte) {
+		payload := append(header(version), items...)
 		h := newSeriesHarness(t)
 		if err := h.restore(payload); err == nil {
 			h.exercise()

@@ -71,8 +71,9 @@ func duplicatePolicyNamed(name string) duplicatePolicy {
 	return refuse + duplicatePolicy(i)
 }
 
-// resolve returns the value that a sample gets when another one is added at its time. A number is never replaced by NaN
-// or combined with it.
+// resolve returns the value to store when a new sample has the timestamp of an existing sample. ok is false if the
+// policy rejects the new sample. If exactly one value is NaN, FIRST and LAST keep the number, and the other policies
+// reject the sample.
 func (p duplicatePolicy) resolve(old, added float64) (value float64, ok bool) {
 	switch oneIsNaN := math.IsNaN(old) != math.IsNaN(added); {
 	case p == refuse, oneIsNaN && p != keepFirst && p != keepLast:
