@@ -23,8 +23,10 @@ var gatewayLayers = [][]string{
 var allowedImporters = map[string][]string{
 	"github.com/HdrHistogram/hdrhistogram-go": {"bench/load"},
 	"github.com/KimMachineGun/automemlimit":   {"gateway/node/memory"},
+	"github.com/RoaringBitmap/roaring/v2":     {"shard/search"},
 	"github.com/anishathalye/porcupine":       {"bench"},
 	"github.com/asynkron/protoactor-go":       {"actors", "shard", "coordinator", "gateway", "cmd/server"},
+	"github.com/blevesearch/snowballstem":     {"shard/search/text"},
 	"github.com/cockroachdb/datadriven":       {"bench/transcripttest"},
 	"github.com/coreos/go-systemd/v22":        {"cmd/troupe"},
 	"github.com/google/go-containerregistry":  {"cmd/package"},
@@ -39,7 +41,7 @@ var allowedImporters = map[string][]string{
 	"github.com/redis/go-redis/v9":            {"bench"},
 	"github.com/spf13/cobra":                  {"bench/scale", "cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},
-	"github.com/tidwall/btree":                {"shard/data/jsondoc", "shard/types/timeseries"},
+	"github.com/tidwall/btree":                {"shard/data/jsondoc", "shard/search", "shard/types/timeseries"},
 	"github.com/tidwall/redcon":               {"shard/reply", "gateway/resp/client", "bench/load/resptest"},
 	"github.com/zeebo/xxh3": {
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
@@ -52,6 +54,7 @@ var allowedImporters = map[string][]string{
 		"gateway/node/stats", "bench/load", "bench/terminal/terminaltest",
 	},
 	"golang.org/x/term":          {"bench/terminal"},
+	"golang.org/x/text":          {"shard/search"},
 	"google.golang.org/protobuf": {"proto", "coordinator/cluster/consensus"},
 	"pgregory.net/rapid":         {},
 }

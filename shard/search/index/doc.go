@@ -1,0 +1,2 @@
+// Package index is an in-memory inverted index of documents.
+package index
