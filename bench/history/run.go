@@ -249,9 +249,11 @@ var finalRead = map[stepKind]func(key string) request{
 // writeProbes returns a no-op write for the key of each read. Reads alone would miss a key on which an
 // abandoned transaction still holds a shared lock.
 func writeProbes(reads []request) []request {
-	probes := make([]request, len(reads))
-	for i, r := range reads {
-		probes[i] = plain(client.Int, "PERSIST", r.steps[0].key)
+	var probes []request
+	for _, r := range reads {
+		if len(r.steps) > 0 {
+			probes = append(probes, plain(client.Int, "PERSIST", r.steps[0].key))
+		}
 	}
 	return probes
 }

@@ -58,9 +58,13 @@ const (
 	SeriesRegisters Workload = "series-registers"
 	// Labels renames, relabels and replaces time series, which queries by label must always find exactly once.
 	Labels Workload = "labels"
+	// Search changes and renames indexed hashes, which FT.SEARCH and FT.AGGREGATE must see at one snapshot. It has the
+	// restrictions of SeriesWorkloads, and does not run on Redis, because it needs transactions that are rolled back.
+	Search Workload = "search"
 )
 
-// ModuleKeyPrefix is the prefix of every key that ModuleWorkloads and SeriesWorkloads create.
+// ModuleKeyPrefix is the prefix of every key that ModuleWorkloads and SeriesWorkloads create, and of the
+// documents of Search.
 const ModuleKeyPrefix = "module-"
 
 // A generator produces the operations of a workload.
@@ -100,6 +104,7 @@ var workloads = map[Workload]generator{
 
 	SeriesRegisters: {turn: seriesRegistersTurn, setUp: createSeriesRegisters, audit: auditSeriesRegisters},
 	Labels:          {turn: labelsTurn, setUp: createRoles, audit: auditRoles},
+	Search:          {turn: searchTurn, setUp: createSearchIndex, audit: auditSearch},
 }
 
 // ModuleWorkloads returns the workloads for which redis-server needs RedisJSON and RedisBloom.
@@ -112,7 +117,7 @@ func SeriesWorkloads() []Workload { return []Workload{Labels, SeriesRegisters} }
 // CoreWorkloads returns every workload that needs no module, in alphabetical order.
 func CoreWorkloads() []Workload {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(workloads)), func(w Workload) bool {
-		return slices.Contains(ModuleWorkloads(), w) || slices.Contains(SeriesWorkloads(), w)
+		return slices.Contains(ModuleWorkloads(), w) || slices.Contains(SeriesWorkloads(), w) || w == Search
 	})
 }
 

@@ -110,10 +110,7 @@ func auditRoles(s *session) []request {
 // ruleTurn checks the rule, and then renames one of its ends or adds a sample. Another client may have renamed the key
 // in between. TS.MADD then has no effect, whereas TS.ADD would create a series.
 func (s *session) ruleTurn() {
-	op := s.do(request{
-		commands: [][]string{append(RuleQuery(), "run="+s.runLabel())},
-		decode:   func(v client.Value, _ []step) bool { return RuleHolds(v) },
-	})
+	op := s.do(checked(RuleHolds, append(RuleQuery(), "run="+s.runLabel())...))
 	if op.Outcome != Done {
 		return
 	}
