@@ -46,7 +46,7 @@ func TestCommandListsEqualLiveRedis(t *testing.T) {
 	redis, troupe := redisAndTroupe(t)
 	names := func(v client.Value) []string { return strings.Fields(strings.ToLower(joinSorted(v))) }
 	inRedis, inTroupe := names(redis("COMMAND", "LIST")), names(troupe("COMMAND", "LIST"))
-	moduleCategories := []string{"bloom", "cms", "cuckoo", "json", "tdigest", "timeseries", "topk"}
+	moduleCategories := []string{"bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk"}
 	added := append(without(inTroupe, inRedis), moduleCategories...)
 
 	queries := [][]string{{"COMMAND", "LIST"}, {"ACL", "CAT"}, {"COMMAND", "LIST", "FILTERBY", "PATTERN", "*s|*e*"}}

@@ -114,7 +114,7 @@ func TestACLFileOfNewerServers(t *testing.T) {
 			if got := do(t, c, "GET", "other"); strings.Contains(got, "NOPERM") {
 				t.Errorf("the selector was lost: %s", got)
 			}
-			eventually(t, "the warning", func() bool { return strings.Contains(p.stderr.String(), "modules -@search") })
+			eventually(t, "the warning", func() bool { return strings.Contains(p.stderr.String(), "-_ft.debug") })
 		})
 	}
 }

@@ -5,7 +5,7 @@ var categoryNames = [...]string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "array",
 	"bitmap", "hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow",
 	"blocking", "dangerous", "connection", "transaction", "scripting", "json",
-	"bloom", "cuckoo", "cms", "topk", "tdigest", "timeseries",
+	"bloom", "cuckoo", "cms", "topk", "tdigest", "timeseries", "search",
 }
 
 // CategoryNames returns the names of all ACL categories in Redis's order, without the '@'.

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -19,6 +20,7 @@ var (
 	JSONModule       = &ModuleSpec{Name: "ReJSON", Version: 80800}
 	BloomModule      = &ModuleSpec{Name: "bf", Version: 80800}
 	TimeSeriesModule = &ModuleSpec{Name: "timeseries", Version: 80800}
+	SearchModule     = &ModuleSpec{Name: "search", Version: 80800, UpperCase: true}
 )
 
 // Modules returns all modules.
@@ -26,29 +28,25 @@ func Modules() []*ModuleSpec {
 	return []*ModuleSpec{VectorSetModule, JSONModule, BloomModule, TimeSeriesModule}
 }
 
-// missingModules maps the command prefixes of the other modules that ship with Redis 8 to what those provide.
-var missingModules = map[string]string{"ft": "search", "_ft": "search", "search": "search"}
+// searchPrefixes holds what precedes the dot in the names of the search module's commands.
+var searchPrefixes = []string{"ft", "_ft", "search"}
 
-// MissingModule returns the feature, such as "search", to which a command belongs if it is in one of the
-// modules that ship with Redis 8 and that Troupe lacks. Otherwise it returns "". The name is case-insensitive.
-func MissingModule(name []byte) string {
+// InSearchModule reports whether a command would belong to the search module, of which Troupe has only a part. The
+// name is case-insensitive.
+func InSearchModule(name []byte) bool {
 	prefix, _, dotted := bytes.Cut(name[:min(len(name), maxName)], []byte{'.'})
-	if !dotted {
-		return ""
-	}
-	return missingModules[string(bytes.ToLower(prefix))]
+	return dotted && slices.Contains(searchPrefixes, string(bytes.ToLower(prefix)))
 }
 
 // unknownCommand returns Redis's error for an unknown command, which clients recognize by its beginning. If Redis does
 // know the command, it appends the reason.
 func unknownCommand(args [][]byte) reply.Error {
 	err := reply.UnknownCommand(args)
-	feature := MissingModule(args[0])
-	if feature == "" {
+	if !InSearchModule(args[0]) {
 		return err
 	}
 	if len(args) == 1 { // Otherwise the error already ends with a space.
 		err += " "
 	}
-	return err + reply.Error("(Troupe does not support "+feature+", and cannot load modules)")
+	return err + "(Troupe does not support this search command)"
 }

@@ -11,9 +11,9 @@ func TestUnknownCommandNamesMissingModule(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
-		"FT.INFO k": "ERR unknown command 'FT.INFO', with args beginning with: 'k' " +
-			"(Troupe does not support search, and cannot load modules)",
-		"ft._list":  "ERR unknown command 'ft._list' (Troupe does not support search, and cannot load modules)",
+		"FT.MGET k": "ERR unknown command 'FT.MGET', with args beginning with: 'k' " +
+			"(Troupe does not support this search command)",
+		"ft.drop":   "ERR unknown command 'ft.drop' (Troupe does not support this search command)",
 		"TS":        "ERR unknown command 'TS'",
 		"other.set": "ERR unknown command 'other.set'",
 	} {

@@ -291,4 +291,5 @@ const (
 	CatTopK
 	CatTDigest
 	CatTimeSeries
+	CatSearch
 )

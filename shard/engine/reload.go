@@ -15,6 +15,7 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 	ks.Advance(e.KS.Now())
 	ks.Txns = e.KS.Txns
 	ks.SetStandbyPosition(e.KS.StandbyPosition())
+	ks.SetDefinitions(e.KS.Definitions())
 	ks.Backlog, e.KS.Backlog = e.KS.Backlog, ks.Backlog
 	origin := e.transfers.origin
 	old := e.replaceKeyspace(ks)

@@ -10,7 +10,7 @@ import (
 type Touched struct {
 	Count     int    // number of changes
 	Expired   uint64 // number of removals by expiry or eviction, which Count excludes
-	Databases bool   // whole databases have changed
+	Databases bool   // whole databases or the definitions have changed
 	// Detailed enables recording of Keys and Parts. A key may be listed more than once.
 	Detailed bool
 	Keys     []keyspace.Key
@@ -61,6 +61,9 @@ func (t *Touched) Flushed(int) { t.Count, t.Databases = t.Count+1, true }
 
 // Swapped implements keyspace.Observer.
 func (t *Touched) Swapped(a, _ int) { t.Flushed(a) }
+
+// DefinitionsChange implements keyspace.DefinitionObserver.
+func (t *Touched) DefinitionsChange(_, _ *keyspace.Definitions) { t.Flushed(0) }
 
 // Packed implements keyspace.Observer.
 func (t *Touched) Packed(k *keyspace.Key, _ []byte) { t.Key(k) }

@@ -87,6 +87,9 @@ func (ks *Keyspace) FirstDifference(other *Keyspace, limit int) string {
 	if err := errors.Join(ks.CheckSizes(), other.CheckSizes()); err != nil {
 		return err.Error()
 	}
+	if ks.definitions.Digest() != other.definitions.Digest() {
+		return "the definitions differ in the copy"
+	}
 	for db := range ks.dbs {
 		if a, b := ks.Len(db), other.Len(db); a != b {
 			return fmt.Sprintf("database %d: %d keys, but %d in the copy", db, a, b)

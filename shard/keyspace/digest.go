@@ -16,13 +16,14 @@ const (
 	digestBytes = 64 << 10
 )
 
-// Digest returns a checksum of one slot and of the backlog's position. Two keyspaces with the same seed have the same
-// digest if those are equal, and very likely different digests otherwise, except in data that the limits above leave
-// out; see Difference. Digest takes at most about a millisecond.
+// Digest returns a checksum of one slot, the definitions and the backlog's position. Two keyspaces with the same seed
+// have the same digest if those are equal, and very likely different digests otherwise, except in data that the limits
+// above leave out; see Difference. Digest takes at most about a millisecond.
 func (ks *Keyspace) Digest(slot int) (sum uint64) {
 	if end, on := ks.Backlog.End(); on {
 		sum = end.Offset<<32 ^ uint64(end.Checksum)
 	}
+	sum += ks.definitions.Digest()
 	for db := range ks.dbs {
 		if ks.dbs[db].tables == nil {
 			continue

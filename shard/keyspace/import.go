@@ -124,6 +124,8 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.applyStaged()
 	case opBacklog:
 		return imp.ks.Backlog.Apply(imp.in.byteString()) == nil
+	case opDefinitions:
+		return imp.patchDefinitions()
 	case opStandbyPosition:
 		imp.ks.SetStandbyPosition(string(imp.in.byteString()))
 		return true

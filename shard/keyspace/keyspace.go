@@ -168,7 +168,8 @@ type Keyspace struct {
 	// Backlog holds the shard's changes that are not in the backup archive yet. It also goes wherever the keys go.
 	Backlog *backlog.Backlog
 
-	standbyPosition string // see SetStandbyPosition
+	standbyPosition string       // see SetStandbyPosition
+	definitions     *Definitions // see SetDefinitions
 }
 
 type db struct {

@@ -56,6 +56,8 @@ const (
 	// opSplice is followed by the name of a part of the open value, an offset, a length, and the bytes that replace
 	// that range.
 	opSplice = 26
+	// opDefinitions is followed by the output of Definitions.Diff.
+	opDefinitions = 27
 )
 
 // AppendStaged appends an operation that makes an Import apply the result of txn.Tables.Staged.

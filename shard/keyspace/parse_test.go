@@ -46,7 +46,7 @@ func TestParseKnowsEveryOperation(t *testing.T) {
 		opElement: {text + text}, opField: {text + text + "\x09"}, opDrop: {text}, opItem: {text},
 		opCount: {"\x07"}, opReserve: {"\x07"}, opRename: {key + key}, opExpire: {key + "\x09"},
 		opTxns: {text}, opKeyPatterns: {text}, opBacklog: {text}, opStaged: {"\x01\x02"},
-		opStandbyPosition: {text}, opResize: {"\x07"}, opSplice: {text + "\x07\x01" + text},
+		opStandbyPosition: {text}, opDefinitions: {text}, opResize: {"\x07"}, opSplice: {text + "\x07\x01" + text},
 	}
 	var op Op
 	for code, name := range declaredOps(t) {

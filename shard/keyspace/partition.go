@@ -21,6 +21,7 @@ const (
 	OnStaged      // stands for the operations that Op.Attempt has staged
 	OnBacklog
 	OnStandbyPosition
+	OnDefinitions // Op.Payload is for Definitions.Patch.
 )
 
 // Op describes an encoded operation, as far as is needed to route it. Its slices point into the encoding.
@@ -55,6 +56,8 @@ func (op *Op) Parse(ops []byte) (n int) {
 		op.Scope, op.Attempt = OnStaged, txn.Attempt{Saga: in.number(), Number: in.number()}
 	case opBacklog:
 		op.Scope, op.Payload = OnBacklog, in.byteString()
+	case opDefinitions:
+		op.Scope, op.Payload = OnDefinitions, in.byteString()
 	case opStandbyPosition:
 		op.Scope, op.Payload = OnStandbyPosition, in.byteString()
 	default:
@@ -190,12 +193,19 @@ func (r *opReader) skipValueArguments(code byte) {
 }
 
 // Partition divides operations on keys and their values among the shards of those keys, and keeps their order within
-// each shard. The result is indexed by shard and does not refer to ops. A rename between shards, or an operation with
-// another scope, is an error.
+// each shard. An operation on the definitions goes to every shard. The result is indexed by shard and does not refer to
+// ops. A rename between shards, or an operation with another scope, is an error.
 func Partition(ops []byte, slots *topology.Slots) ([][]byte, error) {
 	parts, shard := make([][]byte, slots.Shards()), -1
 	for op := (Op{}); len(ops) > 0; {
 		n := op.Parse(ops)
+		if n > 0 && op.Scope == OnDefinitions {
+			for i := range parts {
+				parts[i] = append(parts[i], ops[:n]...)
+			}
+			ops = ops[n:]
+			continue
+		}
 		if op.Scope == OnKey {
 			shard = slot.ShardIn(slots, op.Key)
 		}

@@ -73,6 +73,9 @@ func NewRecorder(ks *Keyspace) *Recorder {
 	if ks.standbyPosition != "" {
 		r.StandbyPosition(ks.standbyPosition)
 	}
+	if ks.definitions != nil {
+		r.DefinitionsChange(nil, ks.definitions)
+	}
 	for db := range ks.dbs {
 		for _, k := range ks.allKeys(db) {
 			r.Key(&k)

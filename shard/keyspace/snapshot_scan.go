@@ -34,7 +34,8 @@ type SnapshotScan struct {
 	backlog       backlogCopy
 	stopObserving func()
 
-	standbyPosition string // the one that was last copied
+	standbyPosition string       // the one that was last copied
+	definitions     *Definitions // likewise
 }
 
 // cursor is the progress of a scan in one database.
@@ -185,6 +186,7 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 	r := s.changes
 	r.writePending()
 	s.copyStandbyPosition()
+	s.copyDefinitions()
 	if frozen && s.start == 0 && s.txnsVersion != s.ks.Txns.Version() {
 		r.ops, s.txnsVersion = AppendTxnOps(r.ops, s.ks.Txns.AppendSnapshot(nil)), s.ks.Txns.Version()
 	}

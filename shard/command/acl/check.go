@@ -157,6 +157,15 @@ func (s *Selector) mayUseAll(need permission) bool {
 		slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.perm&need != 0 })
 }
 
+// mayUsePrefix reports whether one pattern allows every key that begins with prefix, which it does if it matches the
+// prefix and ends in a wildcard. A pattern with a bracket does not count, because its last star may be within a class.
+func (s *Selector) mayUsePrefix(prefix string, need permission) bool {
+	return s.mayUseAll(need) || slices.ContainsFunc(s.keys, func(p keyPattern) bool {
+		return p.perm&need == need && strings.HasSuffix(p.glob, "*") && !strings.HasSuffix(p.glob, `\*`) &&
+			!strings.Contains(p.glob, "[") && glob.Match([]byte(p.glob), []byte(prefix), false)
+	})
+}
+
 // mayUseChannel reports whether the selector allows a channel or, if pattern is true, a channel pattern. A pattern is
 // allowed only if the selector allows all channels or lists exactly the same pattern.
 func (s *Selector) mayUseChannel(name []byte, pattern bool) bool {

@@ -44,6 +44,16 @@ func (scope Scope) MayWrite(key []byte) bool {
 	return slices.ContainsFunc(scope, func(s *Selector) bool { return s.mayUseKey(key, write) })
 }
 
+// MayReadPrefix reports whether some selector allows reading every key that begins with prefix.
+func (scope Scope) MayReadPrefix(prefix string) bool {
+	return slices.ContainsFunc(scope, func(s *Selector) bool { return s.mayUsePrefix(prefix, read) })
+}
+
+// MayWritePrefix reports whether some selector allows writing every key that begins with prefix.
+func (scope Scope) MayWritePrefix(prefix string) bool {
+	return slices.ContainsFunc(scope, func(s *Selector) bool { return s.mayUsePrefix(prefix, write) })
+}
+
 // MayUseChannel reports whether some selector allows the given channel or channel pattern.
 func (scope Scope) MayUseChannel(name []byte, pattern bool) bool {
 	return slices.ContainsFunc(scope, func(s *Selector) bool { return s.mayUseChannel(name, pattern) })

@@ -14,19 +14,21 @@ const errDatabases ruleError = "Restricting a user to some databases is not supp
 // The names were taken from COMMAND LIST and ACL CAT on those servers. A command that Troupe has must never be listed,
 // because a rule that denies it would be skipped.
 var unsupportedCommands = strings.Fields(`
-	@search timeseries.clusterset timeseries.refreshcluster
+	timeseries.clusterset timeseries.refreshcluster
 	client|capa client|import-source
 	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots`)
 
 // isUnsupported reports whether a rule names a command or category that only newer servers have. Such a rule can be
 // skipped safely, because the command cannot be run here anyway. Other unknown names remain errors, because a
 // misspelled "-flushall" must not leave the command allowed.
-func isUnsupported(rule string) bool {
+func (d *Draft) isUnsupported(rule string) bool {
 	if rule == "" || rule[0] != '+' && rule[0] != '-' {
 		return false
 	}
 	name := strings.ToLower(rule[1:])
-	return slices.Contains(unsupportedCommands, name) || command.MissingModule([]byte(name)) != ""
+	container, _, _ := strings.Cut(name, "|")
+	return slices.Contains(unsupportedCommands, name) ||
+		command.InSearchModule([]byte(name)) && d.rules.Table.ByFullName([]byte(container)) == nil
 }
 
 // dropUnsupported returns a user's rules without the unsupported ones, including those inside selectors, and records
@@ -34,7 +36,7 @@ func isUnsupported(rule string) bool {
 func (d *Draft) dropUnsupported(user string, rules []string) (kept []string) {
 	for _, rule := range rules {
 		switch {
-		case isUnsupported(rule):
+		case d.isUnsupported(rule):
 			d.skipped = append(d.skipped, user+" "+rule)
 		case strings.HasPrefix(rule, "(") && strings.HasSuffix(rule, ")"):
 			inner := d.dropUnsupported(user, strings.Split(rule[1:len(rule)-1], " "))

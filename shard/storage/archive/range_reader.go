@@ -13,7 +13,8 @@ import (
 )
 
 // Emit receives plain operations for a keyspace.Import: those on keys, their values, the databases and the key
-// patterns. ops is valid only during the call.
+// patterns. The range with slot 0 also has those on the definitions, which apply to all shards. ops is valid only
+// during the call.
 type Emit func(ops []byte) error
 
 // RangeReader turns the history of a range into plain operations. It is not safe for concurrent use.
@@ -128,6 +129,8 @@ func (r *RangeReader) keeps(op *keyspace.Op) bool {
 		return r.inRange && (!op.Renamed || r.covers(op.NewKey))
 	case keyspace.OnOpenValue:
 		return r.inRange
+	case keyspace.OnDefinitions:
+		return r.first == 0
 	}
 	return op.Scope == keyspace.OnDatabases
 }
@@ -141,7 +144,8 @@ func (r *RangeReader) expand(op *keyspace.Op, encoded []byte, level nesting, emi
 	switch {
 	case op.Renamed && (r.inRange || r.covers(op.NewKey)):
 		return fmt.Errorf("it renames %q to another slot", op.Key)
-	case op.Scope == keyspace.OnKey, op.Scope == keyspace.OnOpenValue, op.Scope == keyspace.OnStandbyPosition:
+	case op.Scope == keyspace.OnKey, op.Scope == keyspace.OnOpenValue, op.Scope == keyspace.OnStandbyPosition,
+		op.Scope == keyspace.OnDefinitions:
 		return nil
 	case op.Scope == keyspace.OnKeyPatterns && level == topLevel:
 		r.patterns, err = topology.DecodeKeyPatterns(string(op.Payload))

@@ -191,6 +191,12 @@ func (s *Shard) StandbyPosition(next string) {
 	cmp.Or(s.sagaRecorder, s.commandRecorder).StandbyPosition(next)
 }
 
+// DefinitionsChange implements keyspace.DefinitionObserver.
+func (s *Shard) DefinitionsChange(previous, next *keyspace.Definitions) {
+	s.touched.allKeys = true
+	cmp.Or(s.sagaRecorder, s.commandRecorder).DefinitionsChange(previous, next)
+}
+
 // part wraps ops in a Part for this shard.
 func (s *Shard) part(ops []byte) Part {
 	return Part{Shard: s.number, Epoch: s.epoch, Time: s.ks.Now(), Operations: ops, backlog: s.backlog}

@@ -28,12 +28,21 @@ var (
 	stepFlushAllSpec = shardStep(277, "~flushall", 1, command.Write)
 )
 
-func stepFlushDB(c *engine.Ctx) { c.FlushDB(int(c.Key.DB)) }
+func stepFlushDB(c *engine.Ctx) { flushDB(c, int(c.Key.DB)) }
 
 func stepFlushAll(c *engine.Ctx) {
 	for db := range keyspace.Databases {
-		c.FlushDB(db)
+		flushDB(c, db)
 	}
+}
+
+// flushDB empties a database. The definitions of search indexes belong to database 0.
+func flushDB(c *engine.Ctx, db int) {
+	if db == 0 {
+		c.Engine().Changes += uint64(c.KS.Definitions().Len())
+		c.KS.ClearDefinitions()
+	}
+	c.FlushDB(db)
 }
 
 // ~swapdb <db> <db> swaps two databases. It writes no reply.
