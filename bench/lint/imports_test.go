@@ -43,6 +43,7 @@ var allowedImporters = map[string][]string{
 	"github.com/spf13/pflag":                  {"cmd/troupe"},
 	"github.com/tidwall/btree":                {"shard/data/jsondoc", "shard/search", "shard/types/timeseries"},
 	"github.com/tidwall/redcon":               {"shard/reply", "gateway/resp/client", "bench/load/resptest"},
+	"github.com/x448/float16":                 {"shard/data/vector"},
 	"github.com/zeebo/xxh3": {
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
 		"shard/types/vectorset", "shard/data/centroid", "coordinator/batch", "coordinator/programs",

@@ -1,6 +1,6 @@
 package vector
 
-// These dot products work on every processor. Both arguments must have the same length.
+// These functions work on every processor. Both arguments must have the same length.
 
 func portableDotFloat32(x, y []byte) float32 {
 	const step = 4 * floatBytes
@@ -24,6 +24,38 @@ func portableDotInt8(x, y []byte) (sum int32) {
 	}
 	for i := range x {
 		sum += product(x[i], y[i])
+	}
+	return sum
+}
+
+func (e Element) portableDot(x, y []byte) (sum float64) {
+	switch e {
+	case ElementFloat32:
+		return float64(portableDotFloat32(x, y))
+	case ElementInt8:
+		return float64(portableDotInt8(x, y))
+	}
+	for i := 0; i < len(x); i += e.Size() {
+		sum += e.first(x[i:]) * e.first(y[i:])
+	}
+	return sum
+}
+
+func (e Element) portableSquaredDistance(x, y []byte) (sum float64) {
+	if e == ElementFloat32 {
+		return float64(portableSquaredDistanceFloat32(x, y))
+	}
+	for i := 0; i < len(x); i += e.Size() {
+		d := e.first(x[i:]) - e.first(y[i:])
+		sum += d * d
+	}
+	return sum
+}
+
+func portableSquaredDistanceFloat32(x, y []byte) (sum float32) {
+	for ; len(x) >= floatBytes && len(y) >= floatBytes; x, y = x[floatBytes:], y[floatBytes:] {
+		d := floatAt(x, 0) - floatAt(y, 0)
+		sum += float32(d * d)
 	}
 	return sum
 }

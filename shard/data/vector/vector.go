@@ -1,6 +1,7 @@
-// Package vector encodes vectors of floating-point numbers and measures the cosine distance between them.
+// Package vector encodes vectors and measures the distances between them. A Space describes the vectors of a vector
+// set, and a Format those of a search index.
 //
-// A vector is scaled to length 1 and then quantized. Its original length is kept, so that the input can be
+// In a Space, a vector is scaled to length 1 and then quantized. Its original length is kept, so that the input can be
 // reconstructed approximately. The components have the same encoding as in Redis 8, which shows them in the reply to
 // VEMB RAW and in DUMP payloads. The order of the floating-point operations was found by experiment. Explicit
 // conversions keep the compiler from fusing them, so that an input has the same encoding on every processor.
@@ -36,7 +37,8 @@ const (
 	wordBits    = 64
 )
 
-// Vector is an encoded vector. It consists of the norm, the range and the components.
+// Vector is an encoded vector. In a Space, which its methods require, it consists of the norm, the range and the
+// components.
 type Vector []byte
 
 // Assemble appends the vector that has the given parts to dst.
@@ -160,6 +162,9 @@ func (s Space) Distance(a, b Vector) float32 {
 	}
 	return MaxDistance
 }
+
+// Coincide reports whether two vectors that have the given distance are duplicates.
+func (Space) Coincide(_, _ Vector, distance float32) bool { return distance == 0 }
 
 func hamming(x, y []byte) (n int) {
 	for ; len(x) >= 8 && len(y) >= 8; x, y = x[8:], y[8:] {

@@ -1,0 +1,81 @@
+package vector
+
+import "math"
+
+// Metric is a definition of distance.
+type Metric uint8
+
+// The metrics.
+const (
+	L2           Metric = iota // the square of the Euclidean distance
+	InnerProduct               // 1 minus the dot product, which can be negative
+	Cosine                     // 1 minus the cosine of the angle, or 1 if a vector has no direction
+)
+
+// Format describes vectors that are not quantized. Such a Vector consists of its components. For Cosine, floating-point
+// components are normalized, and integers are followed by their norm.
+type Format struct {
+	Element Element
+	Metric  Metric
+	Dim     int // the number of components, between 1 and MaxDim
+}
+
+// BlobSize returns the length in bytes of a blob, which is the sequence of components that a client sends.
+func (f Format) BlobSize() int { return f.Dim * f.Element.Size() }
+
+// Size returns the length of a Vector in bytes.
+func (f Format) Size() int {
+	if f.hasNorm() {
+		return f.Dim + floatBytes
+	}
+	return f.BlobSize()
+}
+
+func (f Format) hasNorm() bool { return f.Metric == Cosine && f.Element.IsInteger() }
+
+// Append appends the Vector for a blob of BlobSize bytes to dst.
+func (f Format) Append(dst, blob []byte) []byte {
+	if f.Metric != Cosine {
+		return append(dst, blob...)
+	}
+	e, norm := f.Element, f.norm(blob)
+	if f.hasNorm() {
+		return appendFloat(append(dst, blob...), float32(norm))
+	}
+	for i := 0; i < len(blob); i += e.Size() {
+		dst = e.Append(dst, e.first(blob[i:])/norm)
+	}
+	return dst
+}
+
+// norm returns the Euclidean length of a blob, or 1 if that is 0. It adds in 64 bits, because the square of a float32
+// can overflow.
+func (f Format) norm(blob []byte) float64 {
+	var sum float64
+	for i := 0; i < len(blob); i += f.Element.Size() {
+		x := f.Element.first(blob[i:])
+		sum += float64(x * x)
+	}
+	if sum == 0 {
+		return 1
+	}
+	return f.Element.round(math.Sqrt(sum))
+}
+
+// Distance returns the distance between two vectors. It returns +Inf instead of NaN, so that distances are ordered.
+func (f Format) Distance(a, b Vector) float64 {
+	var d float64
+	switch e := f.Element; {
+	case f.Metric == L2:
+		d = e.squaredDistance(a, b)
+	case f.hasNorm():
+		norms := floatAt(a[f.Dim:], 0) * floatAt(b[f.Dim:], 0)
+		d = 1 - float64(float32(e.dot(a[:f.Dim], b[:f.Dim]))/norms)
+	default:
+		d = 1 - e.round(e.dot(a, b))
+	}
+	if math.IsNaN(d) {
+		return math.Inf(1)
+	}
+	return f.Element.round(d)
+}
