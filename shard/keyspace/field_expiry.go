@@ -99,14 +99,23 @@ func (ks *Keyspace) nextFieldExpiry(r data.Ref) int64 {
 
 // allFieldsExpired reports whether record r holds a hash whose fields all expire by cutoff.
 func (ks *Keyspace) allFieldsExpired(r data.Ref, cutoff int64) bool {
+	return hasPassed(ks.LastFieldExpiry(r), cutoff)
+}
+
+// LastFieldExpiry returns the latest expiry among the fields of the hash in record r. It returns 0 if a field has none,
+// or if r holds another type.
+func (ks *Keyspace) LastFieldExpiry(r data.Ref) int64 {
 	if !ks.HasExpiringFields(r) {
-		return false
+		return 0
 	}
 	if d, ok := ks.Object(r).(*Dict); ok {
-		return d.expiries.Len() == d.Len() && hasPassed(d.expiryAt(-1), cutoff)
+		if d.expiries.Len() < d.Len() {
+			return 0
+		}
+		return d.expiryAt(-1)
 	}
 	pack, _ := HashPack(ks.Arena.Val(r))
-	return hasPassed(pack.Get(pack.Last()).Int, cutoff)
+	return pack.Get(pack.Last()).Int
 }
 
 // IndexFields brings the field index up to date for the hash in record r. It must follow a StorePacked that may have

@@ -68,6 +68,12 @@ func documentOf(ks *keyspace.Keyspace, r data.Ref) (root jsondoc.Value, paged *p
 	return paged.pages.Root(), paged
 }
 
+// Root returns the document in record r. ok is false while some of its pages have yet to arrive.
+func Root(ks *keyspace.Keyspace, r data.Ref) (root jsondoc.Value, ok bool) {
+	root, paged := documentOf(ks, r)
+	return root, paged == nil || paged.Consistent()
+}
+
 const partNameBytes = 8
 
 func appendPartName(dst []byte, id uint64) []byte { return binary.BigEndian.AppendUint64(dst, id) }
