@@ -51,6 +51,7 @@ var purePackages = []string{
 	"shard/keyspace",
 	"shard/locks",
 	"shard/search/index",
+	"shard/search/nearest",
 	"shard/search/query",
 	"shard/search/text",
 	"shard/storage/rdb",

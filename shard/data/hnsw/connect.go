@@ -2,6 +2,8 @@ package hnsw
 
 import (
 	"slices"
+
+	"github.com/troupedb/troupe/shard/data/vector"
 )
 
 // A change cannot be suspended, so its work is limited instead. The limits are far above what the usual values of M and
@@ -33,11 +35,60 @@ func (g *Graph) Connect(id uint32, ef int) {
 	start := g.descend(node.Vector, node.Level)
 	for layer := min(node.Level, top); layer >= 0; layer-- {
 		e := g.edit(layer)
-		start = e.connect(id, start, min(max(ef, g.M), MaxBuildEF))
+		start = e.connect(id, start, g.buildEF(ef))
 	}
 	if node.Level > top {
 		g.SetEntry(id)
 	}
+}
+
+func (g *Graph) buildEF(ef int) int { return min(max(ef, g.M), MaxBuildEF) }
+
+// Plan holds a new node and the candidates for its neighbors.
+type Plan struct {
+	node       Node
+	candidates [][]Match // for each layer
+}
+
+// Plan searches for the ef nearest nodes of a node that is yet to be added. That is most of the work of Connect, and
+// changes nothing.
+func (g *Graph) Plan(node Node, ef int) Plan {
+	p := Plan{node: node}
+	if g.nodes == 0 {
+		return p
+	}
+	p.candidates = make([][]Match, min(node.Level, g.at(g.entry).Level)+1)
+	start := g.descend(node.Vector, node.Level)
+	for layer := range slices.Backward(p.candidates) {
+		s := g.searchLayer(node.Vector, start, layer, g.buildEF(ef))
+		p.candidates[layer], start = slices.Clone(s.Results()), s.Results()[0]
+		s.Close()
+	}
+	return p
+}
+
+// Insert adds the node of a plan under an unused ID, and connects it. The graph must not have changed since Plan.
+func (g *Graph) Insert(id uint32, p Plan) {
+	g.SetNode(id, p.node)
+	for layer, candidates := range p.candidates {
+		e := g.edit(layer)
+		e.choose(id, candidates)
+	}
+	if p.node.Level >= len(p.candidates) {
+		g.SetEntry(id)
+	}
+}
+
+// searchLayer returns a finished search for the ef nearest nodes in one layer. Its work is limited.
+func (g *Graph) searchLayer(v vector.Vector, start Match, layer, ef int) *Search {
+	s := g.newSearch(Query{Vector: v, Count: ef, EF: ef})
+	s.explore(start, layer)
+	done := s.Run(g.distanceLimit() * g.DistanceWork())
+	if !done && s.phase == exploring {
+		s.startSorting()
+	}
+	s.Run(ef + 1)
+	return s
 }
 
 // editor changes the edges of one layer.
@@ -81,13 +132,8 @@ func (e *editor) rank(from uint32, ids []uint32) []Match {
 
 // connect searches the layer from start, adds edges to a node, and returns the nearest node found.
 func (e *editor) connect(id uint32, start Match, ef int) Match {
-	s := e.newSearch(Query{Vector: e.at(id).Vector, Count: ef, EF: ef})
+	s := e.searchLayer(e.at(id).Vector, start, e.layer, ef)
 	defer s.Close()
-	s.explore(start, e.layer)
-	if !s.Run(e.distanceLimit()*e.DistanceWork()) && s.phase == exploring {
-		s.startSorting()
-	}
-	s.Run(ef + 1)
 	e.choose(id, s.Results())
 	return s.Results()[0]
 }
@@ -123,11 +169,14 @@ func (e *editor) choose(id uint32, candidates []Match) {
 // isCovered reports whether a node is closer to one of the others than its own distance says, or is a duplicate of
 // one. A search can then reach it by way of that other node.
 func (e *editor) isCovered(m Match, others []Match) bool {
+	v := e.at(m.ID()).Vector
 	for _, other := range others {
 		if e.allowance <= 0 {
 			break
 		}
-		if d := e.between(m.ID(), other.ID()).Distance(); d < m.Distance() || d == 0 {
+		e.allowance--
+		w := e.at(other.ID()).Vector
+		if d := e.Space.Distance(v, w); d < m.Distance() || e.Space.Coincide(v, w, d) {
 			return true
 		}
 	}

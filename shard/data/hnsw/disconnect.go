@@ -1,6 +1,9 @@
 package hnsw
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Disconnect removes all edges of a node, and links its former neighbors to each other instead. Afterward the node is
 // not the entry point, unless it is the only one.
@@ -21,7 +24,7 @@ func (g *Graph) Disconnect(id uint32) {
 
 // successor returns the node that replaces the entry point, which is its neighbor with the highest level.
 func (g *Graph) successor(entry uint32) uint32 {
-	best := (entry + 1) % uint32(g.nodes)
+	best := g.nodeAfter(entry)
 	for layer := range g.Layers(entry) {
 		for _, id := range g.Neighbors(entry, layer) {
 			if g.at(id).Level > g.at(best).Level || g.Layers(best) == 0 {
@@ -30,6 +33,16 @@ func (g *Graph) successor(entry uint32) uint32 {
 		}
 	}
 	return best
+}
+
+// nodeAfter returns the next ID that has a node, in cyclic order.
+func (g *Graph) nodeAfter(id uint32) uint32 {
+	for {
+		id = (id + 1) % uint32(g.idLimit())
+		if g.at(id).Vector != nil {
+			return id
+		}
+	}
 }
 
 // pairUp replaces the edge that each of the nodes has lost with an edge to the nearest of the others that has lost one.
@@ -68,7 +81,7 @@ const minCandidates = 2
 // nearestPartner returns the index of the nearest candidate to which a node can be linked, or -1 if there is none. Once
 // the allowance is spent, it considers only the first minCandidates.
 func (e *editor) nearestPartner(id uint32, candidates []uint32) int {
-	index, nearest := -1, ^Match(0)
+	index, nearest := -1, Match(math.MaxInt64)
 	for i, candidate := range candidates {
 		if i >= minCandidates && e.allowance <= 0 {
 			break

@@ -8,12 +8,12 @@
 // A graph consists of nodes, edges and an entry point. Each of them can be set by itself and in any order, which is how
 // a change is undone or copied to a replica. Searches and the methods that choose edges require a consistent graph:
 //
-//  1. The IDs of the nodes are 0 to Len()-1.
+//  1. The IDs of the nodes are 0 to Len()-1. Only Search requires this.
 //  2. Both ends of every edge exist, and their levels are at least the edge's layer.
 //  3. The entry point exists, unless the graph is empty.
 //
 // Nothing is random, and the neighbors of a node are sorted by ID. Graphs with the same contents therefore behave
-// alike, however they were built. A Graph is not safe for concurrent use.
+// alike, however they were built. Methods that change nothing, such as searches and Plan, may run concurrently.
 package hnsw
 
 import (
@@ -66,9 +66,28 @@ type Observer interface {
 	WillChangeEntry()
 }
 
+// Space compares the vectors of a graph.
+type Space interface {
+	// Size returns the length of a vector in bytes.
+	Size() int
+	// Distance is symmetric. It may be negative, but not NaN.
+	Distance(a, b vector.Vector) float32
+	// Coincide reports whether two vectors that have the given distance are duplicates.
+	Coincide(a, b vector.Vector, distance float32) bool
+}
+
+// Unobserved is an Observer that does nothing.
+type Unobserved struct{}
+
+// WillChangeEdge implements Observer.
+func (Unobserved) WillChangeEdge(Edge) {}
+
+// WillChangeEntry implements Observer.
+func (Unobserved) WillChangeEntry() {}
+
 // Graph is an index of vectors. Set the exported fields before adding a node.
 type Graph struct {
-	Space vector.Space
+	Space Space
 	// M is the number of neighbors that a node should have at most. Layer 0 allows twice as many.
 	M        int
 	Observer Observer
@@ -84,12 +103,14 @@ func (g *Graph) Len() int { return g.nodes }
 
 // Consistent reports whether the IDs are dense, every edge joins two nodes, and the entry point exists. It does not
 // check the layers of the edges, which cannot make a search fail.
-func (g *Graph) Consistent() bool {
-	ids := 0 // The last slot is always in use, and every slot that an edge refers to is allocated.
+func (g *Graph) Consistent() bool { return g.idLimit() == g.nodes && int(g.entry) < g.nodes }
+
+// idLimit returns the number of IDs up to the highest one that has a node or an edge. The last slot is always in use.
+func (g *Graph) idLimit() int {
 	if n := len(g.pages); n > 0 {
-		ids = (n-1)*pageNodes + len(g.pages[n-1])
+		return (n-1)*pageNodes + len(g.pages[n-1])
 	}
-	return ids == g.nodes && int(g.entry) < g.nodes
+	return 0
 }
 
 // Edges returns the number of edges.

@@ -2,19 +2,21 @@ package hnsw
 
 import "math"
 
-// Match is a node and its distance from a query. Matches are ordered by distance, and then by ID, because the bits of
-// floating-point numbers without a sign have the same order as the numbers.
-type Match uint64
+// Match is a node and its distance from a query. Matches are ordered by distance, and then by ID.
+type Match int64
 
 func match(id uint32, distance float32) Match {
-	return Match(math.Float32bits(distance))<<32 | Match(id)
+	return Match(flipNegative(int32(math.Float32bits(distance))))<<32 | Match(id)
 }
+
+// flipNegative converts between the bits of a floating-point number and an integer that has the same order.
+func flipNegative(bits int32) int32 { return bits ^ bits>>31&math.MaxInt32 }
 
 // ID returns the ID of the node.
 func (m Match) ID() uint32 { return uint32(m) }
 
-// Distance returns a result of vector.Space.Distance.
-func (m Match) Distance() float32 { return math.Float32frombits(uint32(m >> 32)) }
+// Distance returns a result of Space.Distance.
+func (m Match) Distance() float32 { return math.Float32frombits(uint32(flipNegative(int32(m >> 32)))) }
 
 // heap is a binary heap whose first element is the largest. It serves as a min-heap if its elements are complemented.
 type heap []Match
@@ -57,13 +59,16 @@ type idSet struct {
 	ids  []uint32
 }
 
-// reset empties the set and makes room for the IDs below n.
-func (s *idSet) reset(n int) {
+// reset empties the set.
+func (s *idSet) reset() {
 	for _, id := range s.ids {
 		s.bits[id/64] = 0
 	}
-	s.bits, s.ids = extend(s.bits, (n+63)/64), s.ids[:0]
+	s.ids = s.ids[:0]
 }
+
+// grow makes room for the IDs below n.
+func (s *idSet) grow(n int) { s.bits = extend(s.bits, (n+63)/64) }
 
 // add adds IDs, and returns a view of those that are new.
 func (s *idSet) add(ids ...uint32) []uint32 {

@@ -9,22 +9,18 @@ import (
 	"github.com/troupedb/troupe/shard/data/vector"
 )
 
-type ignore struct{}
-
-func (ignore) WillChangeEdge(Edge) {}
-func (ignore) WillChangeEntry()    {}
-
 // fixture is a graph of random vectors that are scattered around some centers.
 type fixture struct {
 	Graph
+	space   vector.Space
 	rand    *rand.Rand
 	centers [][]float64
 	spread  float64
 }
 
 func newFixture(space vector.Space, m, centers int, spread float64) *fixture {
-	f := &fixture{rand: rand.New(rand.NewPCG(1, 2)), spread: spread}
-	f.Space, f.M, f.Observer = space, m, ignore{}
+	f := &fixture{space: space, rand: rand.New(rand.NewPCG(1, 2)), spread: spread}
+	f.Space, f.M, f.Observer = space, m, Unobserved{}
 	for range centers {
 		center := make([]float64, space.Dim)
 		for i := range center {
@@ -36,11 +32,11 @@ func newFixture(space vector.Space, m, centers int, spread float64) *fixture {
 }
 
 func (f *fixture) vector() vector.Vector {
-	values := make([]float32, f.Space.Dim)
+	values := make([]float32, f.space.Dim)
 	for i, x := range f.centers[f.rand.IntN(len(f.centers))] {
 		values[i] = float32(x + f.spread*f.rand.NormFloat64())
 	}
-	return f.Space.Encode(values)
+	return f.space.Encode(values)
 }
 
 func (f *fixture) add(n int) {
@@ -73,7 +69,7 @@ func (f *fixture) results(q Query, work int) []Match {
 }
 
 // recall returns the share of the results that are as near as those of an exact search.
-func (f *fixture) recall(filter func(*Node) (bool, int)) float64 {
+func (f *fixture) recall(filter func(uint32) (bool, int)) float64 {
 	const queries, count = 100, 10
 	found := 0
 	for range queries {
@@ -121,7 +117,7 @@ func TestRecall(t *testing.T) {
 		"identical": newFixture(vector.Space{Quantization: vector.Int8, Dim: 32}, 16, 1, 0),
 	} {
 		t.Run(name, func(t *testing.T) {
-			expect := func(when string, filter func(*Node) (bool, int)) {
+			expect := func(when string, filter func(uint32) (bool, int)) {
 				f.check(t)
 				if recall := f.recall(filter); recall < 0.95 {
 					t.Errorf("%s, the recall is %.3f", when, recall)
@@ -129,7 +125,7 @@ func TestRecall(t *testing.T) {
 			}
 			f.add(4000)
 			expect("after additions", nil)
-			expect("with a filter", func(n *Node) (bool, int) { return n.Level > 0, 1 })
+			expect("with a filter", func(id uint32) (bool, int) { return f.Node(id).Level > 0, 1 })
 			f.remove(3400)
 			expect("after removals", nil)
 			f.add(1000)
@@ -161,4 +157,32 @@ func TestSmallGraphsStayConsistent(t *testing.T) {
 		f.remove(f.rand.IntN(f.Len() + 1))
 		f.check(t)
 	}
+}
+
+func TestMatchesAreOrderedByDistance(t *testing.T) {
+	previous := Match(math.MinInt64)
+	for i, d := range []float32{float32(math.Inf(-1)), -2, -1, -1e-45, 0, 1e-45, 1, float32(math.Inf(1))} {
+		id := uint32(MaxNodes - 1 - i)
+		m := match(id, d)
+		if m <= previous || m.Distance() != d || m.ID() != id {
+			t.Errorf("the distance %g gives %x, which follows %x", d, m, previous)
+		}
+		previous = m
+	}
+}
+
+func BenchmarkGraph(b *testing.B) {
+	f := newFixture(vector.Space{Quantization: vector.Int8, Dim: 128}, 16, 40, 1)
+	f.add(4000)
+	b.Run("search", func(b *testing.B) {
+		for b.Loop() {
+			f.results(Query{Vector: f.vector(), Count: 10, EF: 100}, math.MaxInt)
+		}
+	})
+	b.Run("replace", func(b *testing.B) {
+		for b.Loop() {
+			f.remove(1)
+			f.add(1)
+		}
+	})
 }

@@ -18,7 +18,7 @@ type Query struct {
 	// Exact compares the query with every node instead of following edges.
 	Exact bool
 	// Filter, if not nil, reports whether a node may be a result, and how much work that decision took.
-	Filter func(n *Node) (accepted bool, work int)
+	Filter func(id uint32) (accepted bool, work int)
 	// MaxExpansions, if not 0, limits the number of nodes whose neighbors are visited. Without it, a search whose
 	// filter accepts fewer than EF nodes visits the whole graph.
 	MaxExpansions int
@@ -34,12 +34,13 @@ const bytesPerWork = 256
 // DistanceWork returns the cost of visiting one node. A unit of work takes about 50 ns.
 func (g *Graph) DistanceWork() int { return 1 + g.Space.Size()/bytesPerWork }
 
-// Search is a search that can be suspended. The graph must not change before the search is closed or dropped.
+// Search is a search that can be suspended.
 type Search struct {
-	graph *Graph
-	query Query
-	phase phase
-	work  int
+	graph        *Graph
+	query        Query
+	phase        phase
+	work         int
+	distanceWork int // of the graph
 
 	layer      int
 	expansions int // the number of nodes that have been expanded, or scanned in an exact search
@@ -61,7 +62,8 @@ const (
 // searches recycles the buffers of searches, which are as large as a graph.
 var searches = sync.Pool{New: func() any { return new(Search) }}
 
-// Search starts a search of a graph that is not empty.
+// Search starts a search of a graph that is not empty. The graph must not change before the search is closed or
+// dropped.
 func (g *Graph) Search(q Query) *Search {
 	q.Count = min(q.Count, g.nodes)
 	q.EF = max(q.EF, q.Count)
@@ -69,6 +71,12 @@ func (g *Graph) Search(q Query) *Search {
 		q.EF = q.Count
 		return g.newSearch(q)
 	}
+	return g.Explore(q)
+}
+
+// Explore is like Search, but always follows edges, and requires an EF of at least Count. The graph may change while
+// the search is suspended, provided that the nodes that the filter accepts stay. A removal can end the search early.
+func (g *Graph) Explore(q Query) *Search {
 	s := g.newSearch(q)
 	s.explore(g.descend(q.Vector, 0), 0)
 	return s
@@ -77,6 +85,7 @@ func (g *Graph) Search(q Query) *Search {
 func (g *Graph) newSearch(q Query) *Search {
 	s := searches.Get().(*Search)
 	*s = Search{graph: g, query: q, visited: s.visited, frontier: s.frontier[:0], best: s.best[:0]}
+	s.distanceWork = g.DistanceWork()
 	return s
 }
 
@@ -115,7 +124,8 @@ func (g *Graph) prefetch(ids []uint32) {
 // explore makes the search follow the edges of a layer from the given node.
 func (s *Search) explore(start Match, layer int) {
 	s.phase, s.layer = exploring, layer
-	s.visited.reset(s.graph.nodes)
+	s.visited.reset()
+	s.visited.grow(s.graph.idLimit())
 	s.visited.add(start.ID())
 	s.frontier.push(^start)
 	s.offer(start)
@@ -127,6 +137,7 @@ func (s *Search) Work() int { return s.work }
 // Run continues the search for approximately the given amount of work, and reports whether it has finished. The
 // results do not depend on how often the search is suspended.
 func (s *Search) Run(work int) (done bool) {
+	s.visited.grow(s.graph.idLimit())
 	for end := s.work + min(work, math.MaxInt-s.work); s.phase != finished && s.work < end; {
 		switch s.phase {
 		case scanning:
@@ -149,7 +160,7 @@ func (s *Search) improves(m Match) bool { return len(s.best) < s.query.EF || m <
 // offer adds a match that improves the best matches, unless the filter rejects it.
 func (s *Search) offer(m Match) {
 	if s.query.Filter != nil {
-		accepted, work := s.query.Filter(&s.graph.at(m.ID()).Node)
+		accepted, work := s.query.Filter(m.ID())
 		s.work += work
 		if !accepted {
 			return
@@ -166,7 +177,7 @@ func (s *Search) scanNext() {
 	if m := s.graph.measure(s.query.Vector, uint32(s.expansions)); s.improves(m) {
 		s.offer(m)
 	}
-	s.work += s.graph.DistanceWork()
+	s.work += s.distanceWork
 	if s.expansions++; s.expansions == s.graph.nodes {
 		s.startSorting()
 	}
@@ -189,7 +200,7 @@ func (s *Search) expandNext() {
 		}
 	}
 	s.expansions++
-	s.work += 1 + len(fresh)*g.DistanceWork()
+	s.work += 1 + len(fresh)*s.distanceWork
 }
 
 func (s *Search) startSorting() { s.phase, s.results = sorting, s.best }

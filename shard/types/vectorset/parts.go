@@ -63,7 +63,7 @@ func (h header) valid() bool {
 	return h.space.Valid() && hnsw.MinM <= h.m && h.m <= hnsw.MaxM && (h.inputDim == 0 || projectable)
 }
 
-func (s *Set) header() header { return header{s.graph.Space, s.graph.M, s.inputDim, s.graph.Entry()} }
+func (s *Set) header() header { return header{s.space, s.graph.M, s.inputDim, s.graph.Entry()} }
 
 // setHeader sets the header. It returns false if that would change the settings of the set.
 func (s *Set) setHeader(h header) bool {
@@ -71,7 +71,7 @@ func (s *Set) setHeader(h header) bool {
 		return false
 	}
 	s.graph.SetEntry(h.entry)
-	s.graph.Space, s.graph.M, s.inputDim = h.space, h.m, h.inputDim
+	s.space, s.graph.M, s.inputDim = h.space, h.m, h.inputDim
 	return true
 }
 
@@ -169,7 +169,7 @@ func (s *Set) Consistent() bool {
 // Put implements keyspace.NamedObject. The header must be the first part of a new set.
 func (s *Set) Put(name, val []byte) (ok bool) {
 	e, ok := parseName(name)
-	if !ok || len(name) != headerNameBytes && !s.graph.Space.Valid() {
+	if !ok || len(name) != headerNameBytes && !s.space.Valid() {
 		return false
 	}
 	defer s.charge()
@@ -190,7 +190,7 @@ func (s *Set) Put(name, val []byte) (ok bool) {
 }
 
 func (s *Set) putProjection(val []byte) bool {
-	if size, ok := vector.ProjectionSize(s.inputDim, s.graph.Space.Dim); !ok || len(val) != size {
+	if size, ok := vector.ProjectionSize(s.inputDim, s.space.Dim); !ok || len(val) != size {
 		return false
 	}
 	s.willChange(projectionName)
@@ -199,7 +199,7 @@ func (s *Set) putProjection(val []byte) bool {
 }
 
 func (s *Set) putElement(id uint32, val []byte) bool {
-	end := 1 + s.graph.Space.Size()
+	end := 1 + s.space.Size()
 	if len(val) < end || val[0] > hnsw.MaxLevel {
 		return false
 	}

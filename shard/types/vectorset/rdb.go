@@ -52,7 +52,7 @@ func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (
 	}
 	g := &s.graph
 	dst = codec.AppendModuleID(dst, moduleName, 0)
-	dst = appendNumbers(dst, g.Space.Dim, g.Len(), g.M<<mShift|int(g.Space.Quantization), flags)
+	dst = appendNumbers(dst, s.space.Dim, g.Len(), g.M<<mShift|int(s.space.Quantization), flags)
 	if s.projection != nil {
 		dst = e.ModuleText(appendNumbers(dst, s.inputDim), s.projection)
 	}

@@ -20,6 +20,7 @@ type Set struct {
 	keyspace.Link
 	ks    *keyspace.Keyspace
 	graph hnsw.Graph
+	space vector.Space // of the graph
 	// inputDim is the dimension of the vectors that the projection reduces, or 0 if there is no projection.
 	inputDim   int
 	projection vector.Projection
@@ -41,7 +42,7 @@ var (
 
 func newSet(ks *keyspace.Keyspace) *Set {
 	s := &Set{ks: ks, ids: map[string]uint32{}}
-	s.graph.Observer, s.sorted = s, ranktree.New(s)
+	s.graph.Space, s.graph.Observer, s.sorted = &s.space, s, ranktree.New(s)
 	return s
 }
 

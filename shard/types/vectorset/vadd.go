@@ -98,7 +98,7 @@ func vadd(c *engine.Ctx) {
 	if s.projection != nil {
 		a.values = s.projection.Apply(a.values)
 	}
-	id, added := s.add(a.name, s.graph.Space.Encode(a.values), a.ef)
+	id, added := s.add(a.name, s.space.Encode(a.values), a.ef)
 	if a.hasAttributes {
 		s.setAttributes(id, string(a.attributes))
 	}

@@ -31,6 +31,6 @@ func vdim(c *engine.Ctx) {
 	case s == missing:
 		c.Out.Error(errNoKey)
 	default:
-		c.Out.Int(int64(s.graph.Space.Dim))
+		c.Out.Int(int64(s.space.Dim))
 	}
 }

@@ -43,7 +43,7 @@ func vemb(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	space, v := s.graph.Space, s.graph.Node(id).Vector
+	space, v := s.space, s.graph.Node(id).Vector
 	if len(c.Args) > 3 {
 		writeRaw(c.Out, space.Quantization, v)
 		return

@@ -37,7 +37,7 @@ func vinfo(c *engine.Ctx) {
 		value int
 	}{
 		{"hnsw-m", g.M},
-		{"vector-dim", g.Space.Dim},
+		{"vector-dim", s.space.Dim},
 		{"projection-input-dim", s.inputDim},
 		{"size", g.Len()},
 		{"max-level", g.Node(g.Entry()).Level},
@@ -47,7 +47,7 @@ func vinfo(c *engine.Ctx) {
 	}
 	c.Out.Map(1 + len(numbers))
 	c.Out.Simple("quant-type")
-	c.Out.Simple(quantizationNames[g.Space.Quantization])
+	c.Out.Simple(quantizationNames[s.space.Quantization])
 	for _, field := range numbers {
 		c.Out.Simple(field.name)
 		c.Out.Int(int64(field.value))

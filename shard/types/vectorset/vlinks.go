@@ -48,7 +48,7 @@ func vlinks(c *engine.Ctx) {
 			c.Out.BulkString(g.Node(other).Name)
 			if withScores {
 				// Unlike in VSIM, Redis rounds the score to 32 bits.
-				c.Out.Double(float64(float32(score(g.Space.Distance(node.Vector, g.Node(other).Vector)))))
+				c.Out.Double(float64(float32(score(s.space.Distance(node.Vector, g.Node(other).Vector)))))
 			}
 		}
 	}

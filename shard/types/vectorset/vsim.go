@@ -138,11 +138,11 @@ func (q *similarity) parse(s *Set, args arguments) reply.Error {
 	if err != "" {
 		return err
 	}
-	q.Vector, q.Count = s.graph.Space.Encode(values), min(q.Count, s.graph.Len())
+	q.Vector, q.Count = s.space.Encode(values), min(q.Count, s.graph.Len())
 	if filter := q.filter; filter != nil {
 		q.MaxExpansions = cmp.Or(q.filterEF, max(q.Count*expansionsPerResult, q.EF))
-		q.Filter = func(n *hnsw.Node) (accepted bool, work int) {
-			accepted, cost := filter.Match(readOnlyBytes(n.Attributes))
+		q.Filter = func(id uint32) (accepted bool, work int) {
+			accepted, cost := filter.Match(readOnlyBytes(s.graph.Node(id).Attributes))
 			return accepted, 1 + cost/filterBytesPerWork
 		}
 	}
@@ -151,7 +151,7 @@ func (q *similarity) parse(s *Set, args arguments) reply.Error {
 
 // parseTarget consumes the vector or the element to search for, and returns its values in the dimension of the set.
 func (s *Set) parseTarget(args *arguments) (values []float32, err reply.Error) {
-	space := s.graph.Space
+	space := s.space
 	if args.option("ELE") {
 		id, ok := s.ids[string(args.next())]
 		if !ok {
