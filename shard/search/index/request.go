@@ -27,15 +27,16 @@ type Request struct {
 	Verbatim bool   // Terms are not stemmed.
 	Language string // in lower case, or empty for the index's default
 	// Slop limits the number of words between the terms of an intersection, if HasSlop is set.
-	Slop     int
-	HasSlop  bool
-	InOrder  bool
-	InFields []int               // restricts words to the fields at these positions of the schema, unless it is nil
-	InKeys   map[string]struct{} // restricts the matches to these keys, unless it is nil
-	Scorer   Scorer
-	Payload  []byte // for Hamming
-	Order    Order
-	Limit    int // the most hits to return, or All
+	Slop       int
+	HasSlop    bool
+	InOrder    bool
+	InFields   []int               // restricts words to the fields at these positions of the schema, unless it is nil
+	InKeys     map[string]struct{} // restricts the matches to these keys, unless it is nil
+	Scorer     Scorer
+	TanhFactor int    // for BM25StdTanh, or 0 for the default
+	Payload    []byte // for Hamming
+	Order      Order
+	Limit      int // the most hits to return, or All
 }
 
 // All is the Limit of a request for every match.

@@ -3,6 +3,9 @@ package index
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/work"
 )
 
 // Statistics holds what the scores of one request depend on besides the scored entry. With the sum of the statistics of
@@ -12,6 +15,38 @@ type Statistics struct {
 	Length    uint64 // the sum of the documents' lengths
 	// frequencies maps the dictionary key of each term of the request to the number of documents that have it.
 	frequencies map[string]uint64
+}
+
+// MaxStatisticsBytes limits the size of the terms in one index's statistics, because nodes exchange them in one
+// message.
+const MaxStatisticsBytes = 2 << 20
+
+const errTooManyTerms reply.Error = "ERR the query matches too many distinct terms to score them. Use longer " +
+	"patterns, or SCORER DISMAX."
+
+// Statistics returns the statistics of a view for a request. They include entries that have expired.
+func (x *Index) Statistics(req *Request, view View, budget *work.Budget) (Statistics, error) {
+	if !req.Scorer.usesStatistics() || req.Limit == 0 {
+		return Statistics{}, nil
+	}
+	stats := Statistics{Documents: view.Entries.GetCardinality(), Length: view.Length}
+	s, bytes := x.newSearch(req, view, scoring{scorer: Unscored}, budget), 0
+	for _, set := range s.termSets {
+		for i := 0; i < len(set.terms) && s.err == nil; i++ {
+			key, list := set.terms[i].key, x.terms.at(set.terms[i].id).postings
+			units := list.work()
+			if n := list.countWithin(view.Entries); n > 0 && stats.frequencies[key] == 0 {
+				stats.count(key, n)
+				bytes += len(key)
+				s.reserve(mapElementBytes)
+			}
+			if bytes > MaxStatisticsBytes {
+				return Statistics{}, errTooManyTerms
+			}
+			s.spend(units)
+		}
+	}
+	return stats, s.err
 }
 
 // Add adds the statistics of other documents.

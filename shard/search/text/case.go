@@ -3,6 +3,7 @@ package text
 
 import (
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/cases"
@@ -23,4 +24,22 @@ func isASCII(s string) bool {
 		}
 	}
 	return true
+}
+
+// Lower returns a word or a tag in lower case. Unlike strings.ToLower, it keeps bytes that are not valid UTF-8.
+func Lower(s string) string {
+	if isASCII(s) {
+		return strings.ToLower(s)
+	}
+	lower := make([]byte, 0, len(s))
+	for s != "" {
+		r, size := utf8.DecodeRuneInString(s)
+		if r == utf8.RuneError {
+			lower = append(lower, s[:size]...)
+		} else {
+			lower = utf8.AppendRune(lower, unicode.ToLower(r))
+		}
+		s = s[size:]
+	}
+	return string(lower)
 }

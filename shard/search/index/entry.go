@@ -1,0 +1,154 @@
+package index
+
+import (
+	"iter"
+	"maps"
+	"math"
+	"slices"
+	"sort"
+)
+
+// termID identifies a term, which is a word, a stem, a tag, or the absence of a field.
+type termID = uint32
+
+// namespace starts the key of a term in the dictionary, and is followed by its text.
+type namespace string
+
+const (
+	words namespace = "w"
+	stems namespace = "s"
+)
+
+func tagsOf(field int) namespace    { return namespace([]byte{'t', byte(field >> 8), byte(field)}) }
+func absenceOf(field int) namespace { return namespace([]byte{'a', byte(field >> 8), byte(field)}) }
+
+func (n namespace) key(text string) string { return string(n) + text }
+
+func isWordOrStem(key string) bool { return key[0] == words[0] || key[0] == stems[0] }
+
+// textOf returns the form in which clients see a term.
+func textOf(key string) string {
+	switch key[0] {
+	case words[0]:
+		return key[len(words):]
+	case stems[0]:
+		return "+" + key[len(stems):]
+	}
+	return key[len(tagsOf(0)):]
+}
+
+// token is one occurrence of a term. From the highest bits down, it has the term, its position in the document, and
+// the TextNumber of its field. Only words and stems have the last two. Positions start at 1.
+type token uint64
+
+const maxPosition = 1<<24 - 1
+
+func newToken(term termID, position, textField int) token {
+	return token(term)<<32 | token(position)<<8 | token(textField)
+}
+
+func (t token) term() termID               { return termID(t >> 32) }
+func (t token) position() int32            { return int32(t >> 8 & maxPosition) }
+func (t token) textField() uint8           { return uint8(t) }
+func (t token) withTerm(term termID) token { return token(term)<<32 | t&math.MaxUint32 }
+
+// number is a value of a NUMERIC field, or the geohash of a point.
+type number struct {
+	value float64
+	field int
+}
+
+// entry is the indexed state of a document.
+type entry struct {
+	key     string
+	tokens  []token  // sorted
+	numbers []number // by field, and then in the order of the document
+	// These count each word as often as the weight of its field says.
+	length, maxFrequency uint32
+	score                float32
+	id                   ID
+	*extras              // never nil
+}
+
+// extras holds what many entries do not have. They share noExtras.
+type extras struct {
+	expiry        int64         // of the key, or 0
+	fieldExpiries map[int]int64 // by position in the schema
+	texts         []sortableText
+	payload       string
+}
+
+var noExtras extras
+
+type sortableText struct {
+	field int
+	text  string
+}
+
+func (e *extras) equal(other *extras) bool {
+	return e.expiry == other.expiry && maps.Equal(e.fieldExpiries, other.fieldExpiries) &&
+		slices.Equal(e.texts, other.texts) && e.payload == other.payload
+}
+
+// firstExpiry returns the earliest expiry of the key or a field, or 0.
+func (e *extras) firstExpiry() int64 {
+	first := e.expiry
+	for _, expiry := range e.fieldExpiries {
+		if first == 0 || expiry < first {
+			first = expiry
+		}
+	}
+	return first
+}
+
+func (e *extras) hasExpired(field int, now int64) bool {
+	return e.fieldExpiries != nil && hasPassed(e.fieldExpiries[field], now)
+}
+
+func hasPassed(expiry, now int64) bool { return expiry != 0 && expiry <= now }
+
+// occurrences returns the tokens of a term.
+func (e *entry) occurrences(term termID) []token {
+	start, _ := slices.BinarySearch(e.tokens, newToken(term, 0, 0))
+	return leading(e.tokens[start:], term)
+}
+
+// leading returns the tokens at the start of a list that have the term.
+func leading(tokens []token, term termID) []token {
+	n := 0
+	for n < len(tokens) && tokens[n].term() == term {
+		n++
+	}
+	return tokens[:n]
+}
+
+// distinctTerms yields each term with its tokens.
+func (e *entry) distinctTerms() iter.Seq2[termID, []token] {
+	return func(yield func(termID, []token) bool) {
+		for rest := e.tokens; len(rest) > 0; {
+			run := leading(rest, rest[0].term())
+			if !yield(run[0].term(), run) {
+				return
+			}
+			rest = rest[len(run):]
+		}
+	}
+}
+
+func (e *entry) numbersOf(field int) []number {
+	start := sort.Search(len(e.numbers), func(i int) bool { return e.numbers[i].field >= field })
+	end := sort.Search(len(e.numbers), func(i int) bool { return e.numbers[i].field > field })
+	return e.numbers[start:end]
+}
+
+// column returns the sortable value of a field. That of a GEO field is its text.
+func (e *entry) column(field int) Value {
+	i, found := slices.BinarySearchFunc(e.texts, field, func(t sortableText, field int) int { return t.field - field })
+	if found {
+		return Value{Kind: Text, Text: e.texts[i].text}
+	}
+	if numbers := e.numbersOf(field); len(numbers) > 0 {
+		return Value{Kind: Number, Number: numbers[0].value}
+	}
+	return Value{}
+}

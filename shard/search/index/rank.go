@@ -1,0 +1,120 @@
+package index
+
+import (
+	"cmp"
+	"strings"
+	"unsafe"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
+
+// ranked is a match with the value that it is sorted by.
+type ranked struct {
+	entry *entry
+	score float64
+	value Value
+}
+
+// ranking keeps the best matches. Whenever it has twice as many as it needs, it sorts them and drops the worse half.
+type ranking struct {
+	search     *search
+	limit      int // above 0
+	descending bool
+	best       []ranked
+	isTrimmed  bool // The first limit elements are sorted, so a match must beat the last of them.
+}
+
+func (r *ranking) compare(a, b ranked) int {
+	order := cmp.Compare(a.value.Number, b.value.Number)
+	if a.value.Kind == Text {
+		r.search.spend(min(len(a.value.Text), len(b.value.Text)) / comparedBytesPerUnit)
+		order = strings.Compare(a.value.Text, b.value.Text)
+	}
+	switch {
+	case a.value.Kind != b.value.Kind:
+		return cmp.Compare(b.value.Kind, a.value.Kind)
+	case order == 0:
+		return strings.Compare(a.entry.key, b.entry.key)
+	case r.descending:
+		return -order
+	}
+	return order
+}
+
+const comparedBytesPerUnit = 512
+
+func (r *ranking) offer(match ranked) {
+	if r.isTrimmed && r.compare(match, r.best[r.limit-1]) >= 0 {
+		return
+	}
+	r.best = appendWithin(r.search, r.best, match)
+	if len(r.best)/2 >= r.limit {
+		r.trim()
+	}
+}
+
+func (r *ranking) trim() {
+	sortWithin(r.search, r.best, r.compare)
+	r.best, r.isTrimmed = r.best[:min(len(r.best), r.limit)], true
+}
+
+// rank counts the matches among the candidates, and returns the best ones.
+func (s *search) rank(candidates *roaring.Bitmap, exact bool) Result {
+	order := s.request.Order
+	r := ranking{search: s, limit: s.request.Limit, descending: order.Descending || order.By == ByScore}
+	total := count(candidates)
+	// If scores do not decide the order, only the winners need one.
+	scoresAll := !exact || order.By == ByScore && s.scoring.scorer != Unscored
+	candidates.Iterate(func(id ID) bool {
+		s.spend(1)
+		isComplete := r.limit == 0 || order.By == Unordered && len(r.best) == r.limit
+		match, matches := ranked{entry: s.entries.at(id)}, true
+		if scoresAll {
+			match.score, matches = s.score(match.entry)
+		}
+		if !matches {
+			total--
+		} else if !isComplete {
+			match.value = s.sortValue(match)
+			r.offer(match)
+		}
+		return s.err == nil && !(isComplete && exact)
+	})
+	if order.By != Unordered {
+		r.trim()
+	}
+	return Result{Total: total, Hits: s.hits(r.best, !scoresAll && s.scoring.scorer != Unscored)}
+}
+
+func (s *search) score(e *entry) (score float64, matches bool) {
+	o := s.root.evaluate(s, e, false)
+	s.spend(len(s.scoring.payload) / bytesPerUnit)
+	return s.scoring.total(e, o), o.matches
+}
+
+func (s *search) sortValue(match ranked) Value {
+	switch order := s.request.Order; order.By {
+	case ByScore:
+		return Value{Kind: Number, Number: match.score}
+	case ByColumn:
+		return s.Column(match.entry.id, order.Position, s.view.Now)
+	}
+	return Value{}
+}
+
+func (s *search) hits(best []ranked, needScores bool) []Hit {
+	s.reserve(len(best) * int(unsafe.Sizeof(Hit{})))
+	if s.err != nil {
+		return nil
+	}
+	hits := make([]Hit, len(best))
+	for i := 0; i < len(best) && s.err == nil; i++ {
+		s.spend(1)
+		e := best[i].entry
+		hits[i] = Hit{ID: e.id, Key: e.key, Score: best[i].score}
+		if needScores {
+			hits[i].Score, _ = s.score(e)
+		}
+	}
+	return hits
+}

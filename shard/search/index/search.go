@@ -1,0 +1,148 @@
+package index
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"unsafe"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/troupedb/troupe/shard/search/work"
+)
+
+// search is the state of one request on one index.
+type search struct {
+	*Index
+	request *Request
+	view    View
+	scoring scoring
+	budget  *work.Budget
+	// err is the first error of the budget. Every long loop ends once it is set.
+	err error
+
+	root     clause
+	termSets []*termSet // those that scores depend on
+	positionStack
+}
+
+func (x *Index) newSearch(req *Request, view View, sc scoring, budget *work.Budget) *search {
+	s := &search{Index: x, request: req, view: view, scoring: sc, budget: budget}
+	s.root = s.compile(req.Query.Root, x.restrict(x.allFields, req.InFields))
+	return s
+}
+
+// Match runs a request. stats is the sum of its Statistics on all indexes that share the documents.
+func (x *Index) Match(req *Request, view View, stats Statistics, budget *work.Budget) (Result, error) {
+	s := x.newSearch(req, view, newScoring(req, stats), budget)
+	result := s.rank(s.candidates())
+	if s.err != nil {
+		return Result{}, s.err
+	}
+	return result, nil
+}
+
+// candidates returns entries that include all matches of the root, and whether they include nothing else.
+func (s *search) candidates() (set *roaring.Bitmap, exact bool) {
+	set, exact = s.root.candidates(s, s.view.Entries)
+	if first, ok := s.expiries.Min(); ok && first.value <= float64(s.view.Now) {
+		set = s.applyExpiry(set)
+	}
+	if s.request.InKeys != nil {
+		set = s.filter(set, func(e *entry) bool {
+			_, listed := s.request.InKeys[e.key]
+			return listed
+		})
+	}
+	return set, exact
+}
+
+// applyExpiry corrects the candidates for the entries whose key or fields have expired, but are not deleted yet.
+func (s *search) applyExpiry(set *roaring.Bitmap) *roaring.Bitmap {
+	affected := roaring.New()
+	s.expiries.collect(s, interval{math.Inf(-1), float64(s.view.Now)}, affected, s.view.Entries)
+	set = roaring.AndNot(set, affected)
+	set.Or(s.filter(affected, func(e *entry) bool {
+		return !hasPassed(e.expiry, s.view.Now) && s.root.evaluate(s, e, false).matches
+	}))
+	return set
+}
+
+// matches returns exactly the entries of within that a clause matches, apart from expiry. The result is read-only.
+func (s *search) matches(c clause, within *roaring.Bitmap) *roaring.Bitmap {
+	set, exact := c.candidates(s, within)
+	if exact {
+		return set
+	}
+	return s.filter(set, func(e *entry) bool { return c.evaluate(s, e, false).matches })
+}
+
+func (s *search) filter(set *roaring.Bitmap, keep func(*entry) bool) *roaring.Bitmap {
+	kept := roaring.New()
+	set.Iterate(func(id ID) bool {
+		if keep(s.entries.at(id)) {
+			kept.Add(id)
+		}
+		s.spend(1)
+		return s.err == nil
+	})
+	return kept
+}
+
+func (s *search) spend(units int) {
+	if s.err == nil {
+		s.err = s.budget.Spend(units)
+	}
+}
+
+func (s *search) reserve(bytes int) {
+	if s.err == nil {
+		s.err = s.budget.Reserve(bytes)
+	}
+}
+
+// appendWithin appends to a list within the budget of a search. It drops the element if that has no room.
+func appendWithin[T any](s *search, list []T, element T) []T {
+	if len(list) == cap(list) {
+		more := len(list) + 1
+		s.reserve(more * int(unsafe.Sizeof(element)))
+		if s.err != nil {
+			return list
+		}
+		list = slices.Grow(list, more)
+	}
+	return append(list, element)
+}
+
+// sortWithin sorts a list within the budget of a search. After an error, all elements are equal, which ends the sorting
+// in linear time.
+func sortWithin[T any](s *search, list []T, compare func(a, b T) int) {
+	slices.SortFunc(list, func(a, b T) int {
+		s.spend(1)
+		if s.err != nil {
+			return 0
+		}
+		return compare(a, b)
+	})
+}
+
+// TermMatcher lists the words, stems and tags of a request that an entry has.
+type TermMatcher struct{ search *search }
+
+// TermMatcher returns a matcher for the entries that the index has now, for as long as they stay in it.
+func (x *Index) TermMatcher(req *Request, budget *work.Budget) TermMatcher {
+	return TermMatcher{x.newSearch(req, View{Entries: roaring.New()}, scoring{scorer: Unscored}, budget)}
+}
+
+// Terms returns the terms of an entry in the order of the query. A stem starts with a plus sign.
+func (m TermMatcher) Terms(id ID) (terms []string, err error) {
+	s := m.search
+	for i := 0; i < len(s.termSets) && s.err == nil; i++ {
+		start := len(terms)
+		s.termSets[i].each(s, s.entries.at(id), func(t *queryTerm, _ []token) {
+			terms = appendWithin(s, terms, textOf(t.key))
+		})
+		sortWithin(s, terms[start:], strings.Compare)
+	}
+	return terms, s.err
+}

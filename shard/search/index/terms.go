@@ -1,0 +1,227 @@
+package index
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/troupedb/troupe/shard/search/query"
+	"github.com/troupedb/troupe/shard/search/schema"
+	"github.com/troupedb/troupe/shard/search/text"
+)
+
+// textField holds what a query needs to know about the field of a token.
+type textField struct {
+	position                     int // in the schema
+	wordFrequency, stemFrequency float64
+}
+
+func (f *textField) frequency(isStem bool) float64 {
+	if isStem {
+		return f.stemFrequency
+	}
+	return f.wordFrequency
+}
+
+// fieldSet is a set of TEXT fields, by TextNumber.
+type fieldSet [schema.MaxTextFields / 64]uint64
+
+func (f *fieldSet) add(field int)     { f[field/64] |= 1 << (field % 64) }
+func (f fieldSet) has(field int) bool { return f[field/64]&(1<<(field%64)) != 0 }
+
+// restrict returns the fields of a set that are at the given positions of the schema, or all if positions is nil.
+func (x *Index) restrict(fields fieldSet, positions []int) (kept fieldSet) {
+	if positions == nil {
+		return fields
+	}
+	for _, i := range positions {
+		if f := &x.def.Fields[i]; f.Type == schema.Text && fields.has(f.TextNumber) {
+			kept.add(f.TextNumber)
+		}
+	}
+	return kept
+}
+
+// queryTerm is a term of the index that a query looks for.
+type queryTerm struct {
+	id     termID
+	isStem bool
+	key    string
+	rarity float64 // the inverse document frequency
+}
+
+// termSet is the part of a clause that matches the entries with any of its terms.
+type termSet struct {
+	terms    []queryTerm // sorted by ID
+	postings int
+}
+
+// lookupWork is the work of finding a key in a tree.
+const lookupWork = 10
+
+// include adds a term to a set, if the index has it.
+func (s *search) include(set *termSet, key string) {
+	s.spend(lookupWork)
+	id, found := s.dictionary.Get(key)
+	if !found {
+		return
+	}
+	t := queryTerm{id: id, isStem: key[0] == stems[0], key: key, rarity: s.scoring.rarity(key)}
+	set.postings += s.terms.at(id).len()
+	set.terms = appendWithin(s, set.terms, t)
+}
+
+// finish sorts a set and removes duplicates.
+func (s *search) finish(set *termSet) {
+	sortWithin(s, set.terms, func(a, b queryTerm) int { return cmp.Compare(a.id, b.id) })
+	set.terms = slices.CompactFunc(set.terms, func(a, b queryTerm) bool { return a.id == b.id })
+	s.termSets = append(s.termSets, set)
+}
+
+func (c *termSet) estimate() int { return c.postings }
+
+func (c *termSet) candidates(s *search, within *roaring.Bitmap) (*roaring.Bitmap, bool) {
+	set := roaring.New()
+	for i := 0; i < len(c.terms) && s.err == nil; i++ {
+		t := s.terms.at(c.terms[i].id)
+		t.collect(set, within)
+		s.spend(t.work())
+	}
+	return set, true
+}
+
+// tokensPerUnit is the number of tokens that are read in a unit of work.
+const tokensPerUnit = 8
+
+// each calls f with each term of the set that an entry has, and with its tokens. It walks the shorter of the two lists.
+func (c *termSet) each(s *search, e *entry, f func(*queryTerm, []token)) {
+	s.spend(1)
+	if len(c.terms) <= len(e.tokens) {
+		for i := range c.terms {
+			tokens := e.occurrences(c.terms[i].id)
+			s.spend(1 + len(tokens)/tokensPerUnit)
+			if len(tokens) > 0 {
+				f(&c.terms[i], tokens)
+			}
+		}
+		return
+	}
+	for id, tokens := range e.distinctTerms() {
+		i := sort.Search(len(c.terms), func(i int) bool { return c.terms[i].id >= id })
+		s.spend(1 + len(tokens)/tokensPerUnit)
+		if i < len(c.terms) && c.terms[i].id == id {
+			f(&c.terms[i], tokens)
+		}
+	}
+}
+
+// wordClause matches a word, a stem or the words that fit a pattern. The best of them gives the score.
+type wordClause struct {
+	termSet
+	fields fieldSet
+}
+
+func (s *search) compileWord(n *query.Node, fields fieldSet) clause {
+	word := text.Lower(n.Text)
+	exact := &wordClause{fields: fields}
+	s.expand(&exact.termSet, words, n, word)
+	s.finish(&exact.termSet)
+	if n.Kind != query.Term || n.Verbatim || s.request.Verbatim {
+		return exact
+	}
+	stemmed := fields
+	for i := range stemmed {
+		stemmed[i] &= s.stemmedFields[i]
+	}
+	if stemmed == (fieldSet{}) {
+		return exact
+	}
+	// A word that is its own stem is indexed only as a word.
+	stem := text.StemmerFor(cmp.Or(s.request.Language, s.def.Language)).Stem(word)
+	forms := []clause{exact, s.compileKey(stems.key(stem), stemmed)}
+	if stem != word {
+		forms = append(forms, s.compileKey(words.key(stem), stemmed))
+	}
+	return &union{forms}
+}
+
+func (s *search) compileKey(key string, fields fieldSet) clause {
+	c := &wordClause{fields: fields}
+	s.include(&c.termSet, key)
+	s.finish(&c.termSet)
+	return c
+}
+
+func (c *wordClause) candidates(s *search, within *roaring.Bitmap) (*roaring.Bitmap, bool) {
+	set, _ := c.termSet.candidates(s, within)
+	return set, c.fields == s.allFields
+}
+
+func (c *wordClause) evaluate(s *search, e *entry, locate bool) (best outcome) {
+	c.each(s, e, func(t *queryTerm, tokens []token) {
+		frequency, found := 0.0, false
+		for _, token := range tokens {
+			f := &s.textFields[token.textField()]
+			frequency += f.frequency(t.isStem) // As in Redis, all fields count toward the score.
+			if !c.fields.has(int(token.textField())) || e.hasExpired(f.position, s.view.Now) {
+				continue
+			}
+			found = true
+			if locate && !s.def.NoOffsets {
+				s.positions = appendWithin(s, s.positions, token.position())
+			}
+		}
+		if s.def.NoFrequencies {
+			frequency = 1
+		}
+		if found {
+			best = outcome{matches: true, score: max(best.score, s.scoring.term(e, frequency, t.rarity))}
+		}
+	})
+	return best
+}
+
+// tagClause matches the tags of one field.
+type tagClause struct {
+	termSet
+	field int
+}
+
+func (s *search) compileTags(n *query.Node) clause {
+	c := &tagClause{field: n.Field}
+	for i := 0; i < len(n.Children) && s.err == nil; i++ {
+		s.expand(&c.termSet, tagsOf(n.Field), n.Children[i], normalizeTag(&s.def.Fields[n.Field], n.Children[i].Text))
+	}
+	s.finish(&c.termSet)
+	return c
+}
+
+func (c *tagClause) evaluate(s *search, e *entry, _ bool) (best outcome) {
+	c.each(s, e, func(t *queryTerm, _ []token) {
+		best = outcome{matches: true, score: max(best.score, s.scoring.term(e, 1, t.rarity))}
+	})
+	if e.hasExpired(c.field, s.view.Now) {
+		return outcome{}
+	}
+	return best
+}
+
+// missingClause matches the entries that lack a field.
+type missingClause struct {
+	termSet
+	field int
+}
+
+func (s *search) compileMissing(n *query.Node) clause {
+	c := &missingClause{field: n.Field}
+	s.include(&c.termSet, absenceOf(n.Field).key(""))
+	return c
+}
+
+func (c *missingClause) evaluate(s *search, e *entry, _ bool) outcome {
+	o := outcome{matches: e.hasExpired(c.field, s.view.Now)}
+	c.each(s, e, func(*queryTerm, []token) { o.matches = true })
+	return o
+}

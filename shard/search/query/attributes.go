@@ -1,0 +1,64 @@
+package query
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/data/num"
+)
+
+// attributes parses a list such as {$weight: 2; $slop: 1}, and calls set for each element.
+func (p *parser) attributes(set func(name, value string)) {
+	p.expect('{')
+	var list []attribute
+	for more := true; more; more = p.accept(';') {
+		if p.at(parameter) {
+			name := p.advance().text
+			p.expect(':')
+			list = append(list, attribute{name, p.value(p.operand(word, number, quoted))})
+		}
+	}
+	p.expect('}')
+	for _, o := range list {
+		set(o.name, o.value)
+	}
+}
+
+type attribute struct{ name, value string }
+
+func (p *parser) setAttribute(n *Node, name, value string) {
+	valid := true
+	switch strings.ToLower(name) {
+	case "weight":
+		n.Weight, valid = num.ParseFloat([]byte(value))
+		valid = valid && n.Weight >= 0 && !math.IsInf(n.Weight, 0)
+	case "slop":
+		slop, err := strconv.Atoi(value)
+		n.Slop, valid = slop, err == nil && slop >= AnySlop
+	case "inorder":
+		n.InOrder, valid = parseBool(value)
+	case "phonetic":
+		var enabled bool
+		enabled, valid = parseBool(value)
+		if enabled {
+			p.reject("field does not support phonetics")
+		}
+	default:
+		i := slices.IndexFunc(p.vectors, func(v *vectorClause) bool { return &v.Vector == n.Vector })
+		if i < 0 {
+			p.fail("Invalid attribute %s", name)
+			return
+		}
+		p.setVectorAttribute(p.vectors[i], name, value)
+	}
+	if !valid {
+		p.fail("Invalid value (%s) for `%s`", value, name)
+	}
+}
+
+func parseBool(s string) (value, ok bool) {
+	value = s == "1" || strings.EqualFold(s, "true")
+	return value, value || s == "0" || strings.EqualFold(s, "false")
+}

@@ -1,0 +1,222 @@
+package query
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/data/geohash"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/search/schema"
+)
+
+// fieldClause parses a clause that starts with the name of a field.
+func (p *parser) fieldClause() *Node {
+	name := p.fieldName(fieldName)
+	if p.at(comparison) {
+		return p.comparison(name)
+	}
+	names := append(make([]token, 0, 2), name)
+	for p.at('|') {
+		p.advance()
+		names = append(names, p.fieldName(word, number, quoted))
+	}
+	p.expect(':')
+	switch {
+	case p.at('{') && len(names) == 1:
+		return p.bind(p.tags(), name, schema.Tag)
+	case p.at('[') && len(names) == 1:
+		return p.brackets(name)
+	}
+	return p.textFields(names)
+}
+
+// fieldName consumes the name of a field, which in dialect 2 must exist.
+func (p *parser) fieldName(symbols ...symbol) token {
+	name := p.expect(symbols...)
+	name.text = unescape(name.text)
+	if p.dialect > 1 && p.position(name.text) < 0 {
+		p.failAt(name, "Unknown field")
+	}
+	return name
+}
+
+// position returns the position of a field in the schema, or -1.
+func (p *parser) position(name string) int {
+	if f := p.def.Field(name); f != nil {
+		return f.Number
+	}
+	return -1
+}
+
+// field returns the position of a field of the given type. It is an error only in dialect 2 if there is none.
+func (p *parser) field(name token, want schema.Type) (position int, ok bool) {
+	position = p.position(name.text)
+	ok = position >= 0 && p.def.Fields[position].Type == want
+	if !ok && p.dialect > 1 {
+		p.failAt(name, "Expected a "+want.String()+" field")
+	}
+	return position, ok
+}
+
+// bind sets the field of a clause. A clause without a suitable field matches nothing.
+func (p *parser) bind(n *Node, name token, want schema.Type) *Node {
+	position, ok := p.field(name, want)
+	if !ok {
+		return p.node(Nothing)
+	}
+	n.Field = position
+	return n
+}
+
+// textFields parses a clause, and restricts its words to the named fields.
+func (p *parser) textFields(names []token) *Node {
+	p.inField = true
+	n := p.expression(grammars[p.dialect].field)
+	p.inField = false
+	fields := make([]int, 0, 1)
+	for _, name := range names {
+		position, ok := p.field(name, schema.Text)
+		isAllowed := n.TextFields == nil || slices.Contains(n.TextFields, position)
+		if ok && isAllowed && !slices.Contains(fields, position) {
+			fields = append(fields, position)
+		}
+	}
+	n.TextFields = fields
+	return n
+}
+
+func (p *parser) missing() *Node {
+	p.advance()
+	p.expect('(')
+	n := p.node(Missing)
+	n.Field = p.position(p.fieldName(fieldName).text)
+	p.expect(')')
+	if p.err == nil && !p.def.Fields[n.Field].IndexMissing {
+		p.fail("'ismissing' requires defining the field with 'INDEXMISSING'")
+	}
+	return n
+}
+
+// brackets parses a range of numbers or vectors, or a circle.
+func (p *parser) brackets(name token) *Node {
+	p.advance()
+	if p.atKeyword("VECTOR_RANGE") {
+		return p.vectorRange(name)
+	}
+	low := p.bound()
+	high := low
+	if !p.at(']') || low.exclusive || p.dialect == 1 {
+		high = p.bound()
+	}
+	if !p.at(']') {
+		return p.bind(p.circle(low, high), name, schema.Geo)
+	}
+	p.advance()
+	return p.bind(p.numbers(p.limit(low, lower), p.limit(high, upper)), name, schema.Numeric)
+}
+
+// bound is a number or a parameter, with the marks before it.
+type bound struct {
+	token
+	exclusive, negated bool
+}
+
+func (p *parser) bound() (b bound) {
+	b.exclusive = p.accept('(')
+	b.negated = p.accept('-')
+	b.token = p.operand(number)
+	return b
+}
+
+// side is an end of a range.
+type side struct {
+	name   string
+	inward float64 // the direction toward the other end
+}
+
+var lower, upper = side{"lower", math.Inf(1)}, side{"upper", math.Inf(-1)}
+
+// limit returns the last number that is within a bound, or NaN if there is none.
+func (p *parser) limit(b bound, s side) float64 {
+	text, exclusive := strings.CutPrefix(p.value(b.token), "(")
+	v, ok := num.ParseFloat([]byte(text))
+	if !ok {
+		p.reject("Bad %s range: %s", s.name, text)
+	}
+	if b.negated {
+		v = -v
+	}
+	switch {
+	case !exclusive && !b.exclusive:
+		return v
+	case v == s.inward:
+		return math.NaN()
+	}
+	return math.Nextafter(v, s.inward)
+}
+
+func (p *parser) numbers(low, high float64) *Node {
+	if math.IsNaN(low) || math.IsNaN(high) {
+		return p.node(Nothing)
+	}
+	n := p.node(Numbers)
+	n.Min, n.Max = low, high
+	return n
+}
+
+func (p *parser) comparison(name token) *Node {
+	operator := p.advance().text
+	if p.at('(') {
+		p.syntaxError()
+	}
+	b := p.bound()
+	b.exclusive = len(operator) == 1
+	low, high := math.Inf(-1), math.Inf(1)
+	if operator[0] != '<' {
+		low = p.limit(b, lower)
+	}
+	if operator[0] != '>' {
+		high = p.limit(b, upper)
+	}
+	n := p.bind(p.numbers(low, high), name, schema.Numeric)
+	if operator == "!=" {
+		return p.node(Not, n)
+	}
+	return n
+}
+
+const badNumericParameter = "Invalid numeric value (%s) for parameter `%s`"
+
+func (p *parser) float(b bound) float64 {
+	text := p.value(b.token)
+	v, ok := num.ParseFloat([]byte(text))
+	if !ok {
+		p.reject(badNumericParameter, text, b.text)
+	}
+	if b.negated {
+		return -v
+	}
+	return v
+}
+
+var metersPerUnit = map[string]float64{"m": 1, "km": 1000, "mi": 1609.34, "ft": 0.3048}
+
+// circle parses what follows the center of a circle.
+func (p *parser) circle(lon, lat bound) *Node {
+	n := p.node(Circle)
+	n.Center = geohash.Point{Lon: p.float(lon), Lat: p.float(lat)}
+	radius := p.float(p.bound())
+	unit := metersPerUnit[strings.ToLower(p.value(p.operand(word, number, quoted)))]
+	n.Meters = radius * unit
+	p.expect(']')
+	switch {
+	case unit == 0:
+		p.reject("Invalid GeoFilter unit")
+	case math.Abs(n.Center.Lon) > 180 || math.Abs(n.Center.Lat) > 90:
+		p.reject("Invalid GeoFilter lat/lon")
+	case radius <= 0:
+		p.reject("Invalid GeoFilter radius")
+	}
+	return n
+}
