@@ -1,0 +1,131 @@
+package call
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/document"
+	"github.com/troupedb/troupe/shard/search/index"
+	"github.com/troupedb/troupe/shard/search/schema"
+	"github.com/troupedb/troupe/shard/search/work"
+)
+
+// loader encodes the parts of a row that come from its document, in the client's protocol.
+type loader struct {
+	*search
+	now int64
+	// visit is the method write, which is bound only once.
+	visit func(document.Document) error
+
+	// These fields describe the current row.
+	hit   index.Hit
+	out   reply.Writer // the payload, if it is wanted, followed by names and values
+	count int          // of the names
+}
+
+// appendLoaded appends row.loaded for a hit, which is loader.count followed by loader.out.
+func (s *searchServer) appendLoaded(dst []byte, hit index.Hit, budget *work.Budget) ([]byte, error) {
+	if s.loader == nil {
+		s.loader = newLoader(s.search, s.reader.Now())
+	}
+	l := s.loader
+	l.hit, l.out.Buf, l.count = hit, l.out.Buf[:countBytes], 0
+	if err := s.reader.Load(hit, l.visit); err != nil {
+		return nil, err
+	}
+	binary.LittleEndian.PutUint32(l.out.Buf, uint32(l.count))
+	return AppendBytes(dst, l.out.Buf), budget.Spend(loadWork + len(s.returned) + len(l.out.Buf)/bytesPerWork)
+}
+
+const countBytes = 4
+
+func newLoader(q *search, now int64) *loader {
+	l := &loader{search: q, now: now, out: reply.Writer{Buf: make([]byte, 0, usualRowBytes), Proto: reply.RESP2}}
+	if q.resp3 {
+		l.out.Proto = reply.RESP3
+	}
+	l.visit = l.write
+	return l
+}
+
+func (l *loader) write(doc document.Document) error {
+	if err := l.writePayload(doc); err != nil || !l.withContent {
+		return err
+	}
+	for i := range l.returned {
+		if err := l.writeProperty(doc, &l.returned[i]); err != nil {
+			return err
+		}
+	}
+	if !l.returnsAll {
+		return nil
+	}
+	return doc.LoadAll(l.now, func(name []byte, v document.Value) {
+		if find(l.returned, name) == none && !isSetting(l.options.def, name) {
+			l.out.Bulk(name)
+			l.writeValue(v)
+			l.count++
+		}
+	})
+}
+
+// isSetting reports whether a field holds the language, score or payload of a document. A row leaves those out.
+func isSetting(def *schema.Index, name []byte) bool {
+	is := func(path *schema.Path) bool { return path != nil && bytes.Equal(path.Bytes(), name) }
+	return is(def.LanguageField) || is(def.ScoreField) || is(def.PayloadField)
+}
+
+func (l *loader) writePayload(doc document.Document) (err error) {
+	if !l.withPayloads {
+		return nil
+	}
+	var payload document.Value
+	if path := l.options.def.PayloadField; path != nil && !doc.IsJSON() {
+		payload, err = doc.Load(path, l.now)
+	}
+	l.writeValue(payload)
+	return err
+}
+
+func (l *loader) writeProperty(doc document.Document, p *property) error {
+	v, err := l.value(doc, p)
+	switch {
+	case err != nil || v.Kind == document.Missing:
+		return err
+	case len(l.out.Buf)+len(v.Text) > document.MaxLoadBytes:
+		return document.ErrTooLarge
+	}
+	l.out.BulkString(p.name)
+	l.writeValue(v)
+	l.count++
+	return nil
+}
+
+func (l *loader) value(doc document.Document, p *property) (v document.Value, err error) {
+	if p.distance != none {
+		if distance := l.hit.Distances[p.distance]; !math.IsNaN(distance) {
+			v = document.Value{Kind: document.Number, Number: distance}
+		}
+		return v, nil
+	}
+	v, err = doc.Load(p.path, l.now)
+	if p.field != nil && p.field.Type == schema.Numeric {
+		v = v.AsNumber()
+	}
+	return v, err
+}
+
+const maxNumberBytes = 32
+
+func (l *loader) writeValue(v document.Value) {
+	switch v.Kind {
+	case document.Text:
+		l.out.Bulk(v.Text)
+	case document.Number:
+		l.out.Bulk(document.AppendNumber(make([]byte, 0, maxNumberBytes), v.Number))
+	default:
+		l.out.Null()
+	}
+}

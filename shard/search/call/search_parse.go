@@ -1,0 +1,226 @@
+package call
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/index"
+	"github.com/troupedb/troupe/shard/search/option"
+	"github.com/troupedb/troupe/shard/search/query"
+	"github.com/troupedb/troupe/shard/search/schema"
+)
+
+const (
+	defaultLimit = 10
+	// maxResults limits each argument of LIMIT.
+	maxResults = 1_000_000
+	// maxReturned limits the properties in RETURN, and maxFilters the options FILTER and GEOFILTER.
+	maxReturned = schema.MaxFields
+	maxFilters  = schema.MaxFields
+)
+
+// searchParser holds the options of FT.SEARCH that can only be resolved once the query has been parsed.
+type searchParser struct {
+	option.Scanner
+	*search
+	returnList [][]byte
+	filters    []*query.Node
+}
+
+// ParseSearch is the Parser of FT.SEARCH.
+func ParseSearch(def *schema.Index, args [][]byte, resp3 bool) (Call, error) {
+	q := &search{options: NewOptions(def), resp3: resp3, limit: defaultLimit, withContent: true, returnsAll: true}
+	p := searchParser{Scanner: option.Scanner{Args: args, Pos: queryPosition + 1}, search: q}
+	for p.Len() > 0 {
+		if err := p.option(p.Keyword()); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.query(args[queryPosition]); err != nil {
+		return nil, err
+	}
+	if err := p.resolveSortBy(); err != nil {
+		return nil, err
+	}
+	if err := p.resolveReturned(); err != nil {
+		return nil, err
+	}
+	q.plan()
+	return q, nil
+}
+
+func (p *searchParser) option(keyword string) error {
+	switch keyword {
+	case "NOCONTENT":
+		p.withContent = false
+	case "WITHSCORES":
+		p.withScores = true
+	case "WITHPAYLOADS":
+		p.withPayloads = true
+	case "WITHSORTKEYS":
+		p.withSortKeys = true
+	case "LIMIT":
+		return p.parseLimit()
+	case "SORTBY":
+		return p.parseSortBy()
+	case "RETURN":
+		return p.parseReturn()
+	case "FILTER", "GEOFILTER":
+		return p.parseFilter(keyword)
+	case "WITHCURSOR":
+		return option.Unsupported("WITHCURSOR in FT.SEARCH")
+	default:
+		known, err := p.options.Parse(keyword, &p.Scanner)
+		if !known {
+			return UnknownArgument(&p.Scanner)
+		}
+		return err
+	}
+	return nil
+}
+
+func (p *searchParser) parseLimit() error {
+	if p.Len() < 2 {
+		return reply.Error("LIMIT requires two arguments")
+	}
+	offset, offsetErr := p.Count()
+	limit, limitErr := p.Count()
+	switch {
+	case offsetErr != nil || limitErr != nil:
+		return reply.Error("LIMIT needs two numeric arguments")
+	case limit == 0 && offset > 0:
+		return reply.Error("The `offset` of the LIMIT must be 0 when `num` is 0")
+	case limit > maxResults:
+		return option.Errorf("LIMIT exceeds maximum of %d", maxResults)
+	case offset > maxResults:
+		return option.Errorf("OFFSET exceeds maximum of %d", maxResults)
+	}
+	p.offset, p.limit = offset, limit
+	return nil
+}
+
+func (p *searchParser) parseSortBy() error {
+	name, err := p.Text()
+	switch {
+	case p.sortBy != nil:
+		return reply.Error("Multiple SORTBY steps are not allowed")
+	case err != nil:
+		return reply.Error("Bad SORTBY arguments")
+	}
+	p.sortBy, p.descending = &property{name: name}, !p.Accept("ASC") && p.Accept("DESC")
+	return nil
+}
+
+func (p *searchParser) parseReturn() (err error) {
+	p.returnList, err = p.List()
+	p.returnsAll = false
+	return option.Bad("RETURN", err)
+}
+
+func (p *searchParser) query(text []byte) error {
+	q, err := query.Parse(p.options.def, string(text), p.options.Options)
+	if err != nil {
+		return err
+	}
+	if len(p.filters) > 0 {
+		q.Root = query.NewNode(query.Intersection, append(p.filters, q.Root)...)
+	}
+	p.options.Request.Query, p.nearest = q, slices.Index(q.Yields, q.KNN)
+	return nil
+}
+
+// resolve returns the property with the given name.
+func (q *search) resolve(name string) property {
+	hasName := func(v *query.Vector) bool { return v.Alias == name }
+	p := property{name: name, distance: slices.IndexFunc(q.options.Request.Query.Yields, hasName)}
+	if p.distance == none {
+		p.path, p.field = q.options.def.Resolve(name)
+	}
+	return p
+}
+
+func (p *searchParser) resolveSortBy() error {
+	if p.sortBy == nil {
+		return nil
+	}
+	*p.sortBy = p.resolve(p.sortBy.name)
+	if p.sortBy.distance == none && p.sortBy.field == nil {
+		return option.Errorf("Property `%s` not loaded nor in schema", p.sortBy.name)
+	}
+	return nil
+}
+
+// resolveReturned lists the properties of a row. As in RediSearch, the distances and the sort key come first.
+func (p *searchParser) resolveReturned() error {
+	requested, err := p.requestedProperties()
+	if err != nil {
+		return err
+	}
+	var leading []property
+	for _, clause := range p.options.Request.Query.Yields {
+		leading = append(leading, p.resolve(clause.Alias))
+	}
+	if p.sortBy != nil && p.sortBy.distance == none {
+		leading = append(leading, *p.sortBy)
+	}
+	if p.returnsAll {
+		p.returned = leading
+		return nil
+	}
+	rank := func(of property) uint { return uint(find(leading, of.name)) } // none becomes the highest rank.
+	slices.SortStableFunc(requested, func(a, b property) int { return cmp.Compare(rank(a), rank(b)) })
+	p.returned, p.withContent = requested, p.withContent && len(requested) > 0
+	return nil
+}
+
+// requestedProperties parses the list of RETURN. Of several properties with the same name, the first one counts.
+func (p *searchParser) requestedProperties() (properties []property, err error) {
+	for s, n := (option.Scanner{Args: p.returnList}), 0; s.Len() > 0; n++ {
+		name, _ := s.Text()
+		next, hasAlias := p.resolve(name), s.Accept("AS")
+		if hasAlias {
+			next.name, err = s.Text()
+		}
+		switch {
+		case err != nil:
+			return nil, reply.Error("RETURN path AS name - must be accompanied with NAME")
+		case hasAlias && option.Is(s.Last(), "AS"):
+			return nil, reply.Error("Alias for RETURN cannot be `AS`")
+		case n == maxReturned:
+			return nil, option.Errorf("ERR RETURN is limited to %d fields", maxReturned)
+		case find(properties, next.name) == none:
+			properties = append(properties, next)
+		}
+	}
+	return properties, nil
+}
+
+// find returns the position of the property with the given name, or none.
+func find[T string | []byte](properties []property, name T) int {
+	return slices.IndexFunc(properties, func(p property) bool { return p.name == string(name) })
+}
+
+// plan completes the request. If the index cannot choose a part's rows, it returns all matches to the server.
+func (q *search) plan() {
+	r := &q.options.Request
+	if q.limit == 0 || q.sortBy != nil && !q.withScores {
+		r.Scorer = index.Unscored
+	}
+	r.Limit = q.offset + q.limit
+	switch {
+	case q.nearest != none:
+		r.Order, r.Limit = index.Order{By: index.ByDistance, Position: q.nearest}, index.All
+	case q.sortBy == nil || q.limit == 0:
+		r.Order.By = index.ByScore
+	case q.sortBy.needsDocument() || r.Scorer == index.BM25StdNorm: // That scorer needs the highest of all scores.
+		r.Order.By, r.Limit = index.Unordered, index.All
+	case q.sortBy.distance != none:
+		r.Order = index.Order{By: index.ByDistance, Position: q.sortBy.distance, Descending: q.descending}
+	default:
+		r.Order = index.Order{By: index.ByColumn, Position: q.sortBy.field.Number, Descending: q.descending}
+	}
+}
+
+// needsDocument reports whether the index lacks the values of a sort key.
+func (p *property) needsDocument() bool { return p.field != nil && !index.HasColumn(p.field) }
