@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/admin"
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/types"
 	"github.com/troupedb/troupe/shard/types/bitmap"
@@ -19,6 +20,7 @@ func Commands() []engine.Command {
 	all := slices.Concat(
 		admin.Commands,
 		bitmap.Commands,
+		definitions.Commands,
 		generic.Commands(Makers()),
 		geo.Commands,
 		hyperloglog.Commands,

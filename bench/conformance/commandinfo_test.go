@@ -22,6 +22,9 @@ func commandInfoGolden(version string) string {
 // allowedInfoDifferences maps each command whose COMMAND INFO may differ from Redis's to the reason. Subcommands are
 // written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
+	"FT.CREATE":               "declares its arity and its categories",
+	"FT.DROPINDEX":            "declares its arity",
+	"FT._LIST":                "is not recorded yet",
 	"bf.debug":                "declares its arity",
 	"cf.compact":              "is a write",
 	"cf.debug":                "declares its arity",

@@ -136,7 +136,7 @@ func featuresWhere(keep func(feature) bool) []feature {
 	return slices.DeleteFunc(slices.Clone(features), func(f feature) bool { return !keep(f) })
 }
 
-// TestMigrationUsesEveryWrite checks that no write command is missing from features, moduleWrites and seriesWrites.
+// TestMigrationUsesEveryWrite checks that no write command is missing from features or the writes of modules.
 func TestMigrationUsesEveryWrite(t *testing.T) {
 	t.Parallel()
 	used := map[string]bool{
@@ -148,7 +148,7 @@ func TestMigrationUsesEveryWrite(t *testing.T) {
 		"vadd": true, "vrem": true, "vsetattr": true,
 		"bf.loadchunk": true, "cf.loadchunk": true, // copyFilter uses them.
 	}
-	for _, f := range append([]feature{{writes: moduleWrites}, {writes: seriesWrites}}, features...) {
+	for _, f := range append([]feature{{writes: moduleWrites + "|" + seriesWrites + "|" + searchWrites}}, features...) {
 		for _, template := range f.templates() {
 			for line := range strings.SplitSeq(strings.ToLower(template), ";") {
 				words := append(strings.Fields(line), "")

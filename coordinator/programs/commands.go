@@ -3,6 +3,7 @@ package programs
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/coordinator/programs/ft"
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
@@ -12,6 +13,7 @@ func Commands() []saga.Command {
 		saga.Commands(),
 		bitmapCommands,
 		broadcastCommands,
+		ft.Commands,
 		genericCommands,
 		geoCommands,
 		hyperloglogCommands,

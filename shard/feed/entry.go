@@ -46,6 +46,9 @@ const (
 	undone      // the command was rolled back and is skipped
 	requirement // not a command; its arguments hold a Requirement's two versions, a byte each, and its modules
 	sequence    // not a command; its argument is that of Shard.SetSequence
+	// Trailing marks a command that is sent after its transaction. A server that does not know it then skips only that
+	// command. All such commands must come from one shard.
+	Trailing
 )
 
 type entry struct {

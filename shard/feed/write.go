@@ -24,6 +24,18 @@ type writer struct {
 }
 
 func (w *writer) transaction(list []command) {
+	var trailing []command
+	w.writeAtomically(slices.DeleteFunc(list, func(c command) bool {
+		if c.flag == Trailing {
+			trailing = append(trailing, c)
+		}
+		return c.flag == Trailing
+	}))
+	slices.SortFunc(trailing, func(a, b command) int { return cmp.Compare(a.number, b.number) })
+	w.write(trailing)
+}
+
+func (w *writer) writeAtomically(list []command) {
 	if list = mergeCommands(w.sortCommands(takeSequences(w.takeRequirements(list)))); len(list) == 0 {
 		return
 	}
@@ -31,12 +43,16 @@ func (w *writer) transaction(list []command) {
 	if multi {
 		w.stream = AppendCommand(w.stream, "MULTI")
 	}
+	w.write(list)
+	if multi {
+		w.stream = AppendCommand(w.stream, "EXEC")
+	}
+}
+
+func (w *writer) write(list []command) {
 	for i := range list {
 		w.selectDB(list[i].db)
 		w.stream = append(w.stream, list[i].text...)
-	}
-	if multi {
-		w.stream = AppendCommand(w.stream, "EXEC")
 	}
 }
 

@@ -114,6 +114,9 @@ func (h *History) writeRDB(ctx context.Context, m *archive.Manifest, out File, o
 			return Contents{}, err
 		}
 	}
+	if !selection.HasIndexes() {
+		w.Definitions = nil
+	}
 	contents.Keys = int64(w.Keys())
 	return contents, w.Close()
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/notice"
 	"github.com/troupedb/troupe/gateway/backup/snapshot/dump"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // AOFAdvice tells an operator how to get the data of a Redis AOF into a cluster. Only Redis can replay its commands
@@ -69,6 +71,9 @@ func (sv *Saver) Load(
 		if modules := sv.content.SkippedModules; len(modules) > 0 {
 			cmp.Or(sv.opts.Logger, slog.Default()).Warn("skipped auxiliary module data in the snapshot file",
 				"modules", modules)
+		}
+		if slices.Contains(sv.content.SkippedModules, rdb.SearchModuleData) {
+			sv.opts.Notices.Printf("%s", rdb.SearchModuleAdvice)
 		}
 		err = sv.readFunctions()
 	}

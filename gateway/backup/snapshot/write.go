@@ -28,6 +28,8 @@ type Snapshot struct {
 	Version int
 	// Modules holds the modules that the same call has required.
 	Modules command.ModuleSet
+	// Definitions holds the search indexes that the same call has written.
+	Definitions *keyspace.Definitions
 
 	svc    *Service
 	covers *dump.SlotSet   // the slots of a partial snapshot, or nil if the snapshot has all shards
@@ -99,7 +101,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 			return 0, err
 		}
 	}
-	s.Version, s.Modules = w.Version(), w.Modules()
+	s.Version, s.Modules, s.Definitions = w.Version(), w.Modules(), w.Definitions
 	return w.Keys(), w.Close()
 }
 

@@ -13,7 +13,11 @@ import (
 // maxSteps limits the steps of one transaction, which has a step on every shard for each change.
 const maxSteps = 1 << 15
 
+// maxDefinitionBytes limits the operations on definitions in one transaction, because every shard gets a copy.
+const maxDefinitionBytes = 2 * keyspace.MaxDefinitionBytes
+
 const (
+	errTooManyIndexes reloadError = "a restore point has too many changes of search indexes"
 	errKeyPatterns    reloadError = "the source's key patterns have changed"
 	errUnevenSwap     reloadError = "only some of the source's shards have swapped databases"
 	errTooManyFlushes reloadError = "a restore point has too many flushes or swaps"
@@ -25,6 +29,8 @@ type rangeOps struct {
 	rest []byte
 	next keyspace.Op // the first operation in rest, after takeKeys
 	size int         // the length of next
+
+	definitionBytes int // of the operations that have been taken
 }
 
 // merge turns the operations of all ranges into one sequence of changes for shards with the given slots.
@@ -79,6 +85,12 @@ func (r *rangeOps) takeKeys(dst change, patterns *topology.KeyPatterns) (change,
 			if err != nil || !next.SameActive(patterns) {
 				return nil, errKeyPatterns
 			}
+		case keyspace.OnDefinitions:
+			r.definitionBytes += r.size
+			if r.definitionBytes > maxDefinitionBytes {
+				return nil, errTooManyIndexes
+			}
+			fallthrough
 		default:
 			dst = append(dst, r.rest[:r.size]...)
 		}
@@ -125,11 +137,5 @@ func takeSwap(all []rangeOps) change {
 	return change{changeSwap, byte(a), byte(b)}
 }
 
-// flushEverything returns the changes that delete all keys.
-func flushEverything() (changes []change) {
-	allSlots := bytes.Repeat([]byte{0xFF}, slot.Count/8)
-	for db := range keyspace.Databases {
-		changes = append(changes, slices.Concat(change{changeFlush, byte(db)}, allSlots))
-	}
-	return changes
-}
+// flushEverything returns the changes that delete all keys and definitions.
+func flushEverything() []change { return []change{{changeFlushAll}} }

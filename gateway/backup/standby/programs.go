@@ -66,13 +66,16 @@ const (
 type change []byte
 
 const (
-	changeKeys  = 'k' // followed by operations on keys and their values
-	changeLoad  = 'l' // followed by a part of the scan of a range that has been rebuilt, and thereby validated
-	changeFlush = 'f' // followed by a database, and the set of slots that ~flushslots takes
-	changeSwap  = 's' // followed by two databases
+	changeKeys     = 'k' // followed by operations on keys, their values and the definitions
+	changeLoad     = 'l' // followed by a part of the scan of a range that has been rebuilt, and thereby validated
+	changeFlush    = 'f' // followed by a database, and the set of slots that ~flushslots takes
+	changeSwap     = 's' // followed by two databases
+	changeFlushAll = 'a'
 )
 
-func isFlushOrSwap(c []byte) bool { return c[0] == changeFlush || c[0] == changeSwap }
+func isFlushOrSwap(c []byte) bool {
+	return c[0] == changeFlush || c[0] == changeFlushAll || c[0] == changeSwap
+}
 
 func runApply(t *saga.Tx) {
 	expected, next, encodedDetails, changes := t.Args[1], t.Args[2], t.Args[3], t.Args[4:]
@@ -119,6 +122,8 @@ func route(t *saga.Tx, changes [][]byte) (steps []saga.Step, _ error) {
 		switch c[0] {
 		case changeFlush:
 			onAllShards("~flushslots", num.AppendInt(nil, int64(c[1])), c[2:])
+		case changeFlushAll:
+			onAllShards("~flushall")
 		case changeSwap:
 			onAllShards("~swapdb", num.AppendInt(nil, int64(c[1])), num.AppendInt(nil, int64(c[2])))
 		default:

@@ -242,6 +242,9 @@ func (f *follower) writeSnapshot(file vfs.Handle) (err error) {
 		return err
 	}
 	f.snapshotVersion, f.snapshotModules = snap.Version, snap.Modules
+	if err := f.stream.prependIndexes(snap.Definitions); err != nil {
+		return err
+	}
 	return f.stream.guard.prove(snap.Version, snap.Modules)
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/node/admission"
 	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/feed/propagate"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -122,6 +124,22 @@ func (s *stream) add(commands []byte, round uint64, limits *admission.Limits) er
 		s.grown = make(chan struct{})
 	}
 	return nil
+}
+
+// prependIndexes makes the stream begin with the creation of the snapshot's search indexes, which Redis cannot read
+// from the file. Nothing may have been sent yet, so database 0 is selected.
+func (s *stream) prependIndexes(table *keyspace.Definitions) error {
+	var commands []byte
+	err := propagate.IndexChanges(nil, table, func(name string, args ...[]byte) {
+		commands = feed.AppendCommand(commands, name, args...)
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.backlog = slices.Insert(s.backlog, 0, commands...)
+	for i := range s.pendingAcks {
+		s.pendingAcks[i].offset += int64(len(commands))
+	}
+	return err
 }
 
 // readFrom returns the stream from offset onward, and a channel that is closed when more data arrives. ok is false if

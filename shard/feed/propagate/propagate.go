@@ -29,6 +29,8 @@ type call struct {
 	// priorExpiry is the key's expiry before the command, or 0 if it had none. See rule.needsPrior.
 	priorExpiry int64
 	existed     bool // The key existed before the command. See rule.needsPrior.
+
+	priorDefinitions *keyspace.Definitions // the shard's table before the command
 }
 
 // rule determines which commands are emitted for a call that has changed data.
@@ -58,7 +60,7 @@ func Handlers(table *command.Table, plain []engine.Handler) []engine.Handler {
 			wrapped[info.ID] = func(ctx *engine.Ctx) {
 				*scratch = call{
 					Shard: ctx.Engine().Feed(), ks: ctx.KS, name: name, args: ctx.Args, key: ctx.Key,
-					lazy: ctx.Cfg.LazyFree, ctx: ctx,
+					lazy: ctx.Cfg.LazyFree, ctx: ctx, priorDefinitions: ctx.KS.Definitions(),
 				}
 				scratch.run(ctx, run, &r)
 				*scratch = call{}

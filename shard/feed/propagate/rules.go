@@ -82,6 +82,8 @@ var rules = map[string]rule{
 	"~tssetsource": {emit: emitNothing},
 	"~tsloadrule":  {emit: requireFullSync},
 
+	"~patchdefinitions": {emit: func(c *call) { c.emitIndexes(c.priorDefinitions, c.ks.Definitions()) }},
+
 	"~put":          {emit: emitStored},
 	"~set":          {emit: renamedTo("MSET", 2, feed.Mergeable)},
 	"~setex":        {emit: emitString},
@@ -91,9 +93,9 @@ var rules = map[string]rule{
 	"~rename":       {emit: renamedTo("RENAME", 2, feed.Plain)},
 	"~move":         {emit: renamedTo("MOVE", 2, feed.Plain)},
 	"~pfcount":      {emit: renamedTo("PFCOUNT", 1, feed.Plain)},
-	"~flushdb":      {emit: renamedTo("FLUSHDB", 0, feed.AllShards), always: true},
-	"~flushall":     {emit: renamedTo("FLUSHALL", 0, feed.AllShards), always: true},
-	"~swapdb":       {emit: renamedTo("SWAPDB", 2, feed.AllShards), always: true},
+	"~flushdb":      {emit: rebuildingIndexes("FLUSHDB"), always: true},
+	"~flushall":     {emit: rebuildingIndexes("FLUSHALL"), always: true},
+	"~swapdb":       {emit: rebuildingIndexes("SWAPDB"), always: true},
 	"~lpopfirst":    {emit: pop("RIGHT", "RPOP", "LPOP")},
 	"~zpop":         {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
 	"~zmpop":        {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},

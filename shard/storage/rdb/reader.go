@@ -64,6 +64,8 @@ type Summary struct {
 	Properties map[string]string
 	Libraries  []string // source code of the function libraries
 	Rest       []byte   // bytes that were read beyond the end of the file
+	// Definitions is nil unless Troupe has written the file. Its values have not been validated.
+	Definitions *keyspace.Definitions
 	// SkippedModules lists the modules whose auxiliary data, such as index definitions, was skipped.
 	SkippedModules []string
 	// Memory is the estimated number of bytes that each shard's keys need. It tends to underestimate.
@@ -219,6 +221,10 @@ func (r *reader) setExpiry(expiry int64) { r.Expiry = max(expiry, 1) }
 func (r *reader) readAux() {
 	name := string(r.Text())
 	value := r.Text()
+	if name == definitionsField && r.Err() == nil {
+		r.readDefinitions(value)
+		return
+	}
 	if len(name) <= maxProperty && len(value) <= maxProperty && len(r.Properties) < maxProperties {
 		r.Properties[name] = string(value)
 	}

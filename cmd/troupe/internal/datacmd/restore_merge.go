@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -45,7 +46,8 @@ type mergeRun struct {
 	patterns   *topology.KeyPatterns // determines the slot of a key
 	maxPayload int64                 // the cluster's proto-max-bulk-len
 
-	file *rdb.Summary // set by verifyFile; it has only the selected libraries
+	file    *rdb.Summary    // set by verifyFile; it has only the selected libraries
+	indexes []*schema.Index // the selected search indexes of the file
 	// librariesLost is set if the file lacks the libraries because of damage, so that none is surplus.
 	librariesLost bool
 	inFile        keySet // the selected keys of the file, with --replace
@@ -61,12 +63,15 @@ type mergeRun struct {
 // verifyFile reads an RDB file once. It must precede apply and preview.
 func (m *mergeRun) verifyFile(path string) (err error) {
 	m.file, err = m.scan(path, m.verify)
+	if err == nil {
+		err = m.readIndexes()
+	}
 	if err != nil {
 		return fmt.Errorf("%w\nThe cluster's data is unchanged", err)
 	}
 	m.file.Libraries = m.selection.SelectLibraries(m.file.Libraries)
 	slices.Sort(m.inFile)
-	if m.total == 0 && len(m.file.Libraries) == 0 && !m.selection.IsAll() {
+	if m.total == 0 && len(m.file.Libraries)+len(m.indexes) == 0 && !m.selection.IsAll() {
 		m.printf("WARNING: nothing in the backup matches%s.", m.selectionFlags)
 	}
 	return nil
@@ -178,7 +183,7 @@ func (m *mergeRun) load(path string) error {
 			return fmt.Errorf("cannot load a function library of %s: %w", path, err)
 		}
 	}
-	return nil
+	return m.createIndexes()
 }
 
 // restore adds the RESTORE command for a key to the batch.

@@ -56,7 +56,7 @@ func (m *mergeRun) preview(path string) error {
 		m.printComparison(fmt.Sprint("Database ", db), &databases[db], cli.FormatKeys)
 	}
 	m.printComparison("Function libraries", &libraries, cli.FormatCount)
-	return nil
+	return m.previewIndexes()
 }
 
 func (m *mergeRun) compareKeys(path string) ([]comparison, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -109,9 +110,15 @@ func read(
 	if err == nil && keys != sum.Keys {
 		err = fmt.Errorf("%w: %d keys, of which %d are distinct", errDuplicateKey, sum.Keys, keys)
 	}
+	if err == nil {
+		_, err = definitions.Indexes(sum.Definitions)
+	}
 	if err != nil {
 		c.Close()
 		return nil, err
+	}
+	for _, ks := range c.Shards {
+		ks.SetDefinitions(sum.Definitions)
 	}
 	return c, nil
 }

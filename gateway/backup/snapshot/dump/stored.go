@@ -24,7 +24,7 @@ type Stored struct {
 	stamp      string
 	lineage    Lineage // nil if the file cannot be read
 	fromTroupe bool    // saved by a Troupe node
-	empty      bool    // a valid RDB file without keys or functions
+	empty      bool    // a valid RDB file without keys, functions or indexes
 }
 
 // stamp returns a fingerprint that changes when the file is modified or replaced.
@@ -60,7 +60,7 @@ func describe(disk vfs.Disk, path string, info fs.FileInfo) Stored {
 	}
 	summary, err := readHeader(bytes.NewReader(header))
 	s.Slots = PartialSlots(summary)
-	s.empty = err == nil && summary.Keys+len(summary.Libraries) == 0
+	s.empty = err == nil && summary.Keys+len(summary.Libraries)+summary.Definitions.Len() == 0
 	s.lineage = ParseLineage(summary.Properties[lineageProperty])
 	if s.fromTroupe = s.lineage != nil; !s.fromTroupe {
 		sum := sha256.Sum256(fmt.Appendf(append(header, checksum...), "%d", info.Size()))
@@ -70,7 +70,7 @@ func describe(disk vfs.Disk, path string, info fs.FileInfo) Stored {
 }
 
 // readHeader decodes the start of an RDB file. If the file is longer, it fails at the end of header. By then it has
-// read the auxiliary fields, which come first.
+// read the auxiliary fields that describe the file, which come first.
 func readHeader(header io.Reader) (*rdb.Summary, error) {
 	return rdb.Read(header, rdb.Options{
 		Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
@@ -26,6 +27,8 @@ type Writer struct {
 	chunk   []byte
 	refs    []data.Ref
 	keys    int
+	// Definitions is the newest table among the keyspaces so far. Close writes it.
+	Definitions *keyspace.Definitions
 	// AfterChunk, if not nil, is called after each chunk is written.
 	AfterChunk func()
 	// Include, if not nil, reports whether to write a key. It must not retain the key.
@@ -72,6 +75,9 @@ func (w *Writer) Keys() int { return w.keys }
 
 // Add writes all keys of a keyspace, which must not change during the call. It stops early if ctx is done.
 func (w *Writer) Add(ctx context.Context, ks *keyspace.Keyspace) error {
+	if definitions.StampOf(ks.Definitions()).Compare(definitions.StampOf(w.Definitions)) > 0 {
+		w.Definitions = ks.Definitions()
+	}
 	first, count, _ := ks.Params()
 	end := uint64(first+count) << data.ScanBits
 	for db := range keyspace.Databases {
@@ -135,4 +141,7 @@ func (w *Writer) Version() int { return max(w.encoder.Version(), w.MinVersion) }
 func (w *Writer) Modules() command.ModuleSet { return w.encoder.Modules() }
 
 // Close writes the end of the RDB file.
-func (w *Writer) Close() error { return w.file.Close(w.Version()) }
+func (w *Writer) Close() error {
+	w.file.Definitions(w.Definitions)
+	return w.file.Close(w.Version())
+}

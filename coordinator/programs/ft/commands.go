@@ -1,0 +1,35 @@
+// Package ft holds the specs and programs of the search commands, whose names begin with "FT.".
+package ft
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Commands lists the commands of this package.
+var Commands = []saga.Command{
+	{Spec: &createSpec, Run: replyOK(create)},
+	{Spec: &dropIndexSpec, Run: replyOK(dropIndex)},
+	{Spec: &listSpec, Run: list},
+	{Spec: &getIndexesSpec, Run: getIndexes},
+	{Spec: &setIndexesSpec, Run: replyOK(setIndexes)},
+}
+
+// replyOK returns a program that replies with the error of run, or else with OK.
+func replyOK(run func(*saga.Tx) error) saga.Program {
+	return func(t *saga.Tx) {
+		if err := run(t); err != nil {
+			t.Out.Error(errorReply(err))
+			return
+		}
+		t.Out.OK()
+	}
+}
+
+// errorReply returns err unchanged if it is meant for clients, and otherwise with the code ERR.
+func errorReply(err error) reply.Error {
+	if text, ok := err.(reply.Error); ok {
+		return text
+	}
+	return reply.Error("ERR " + err.Error())
+}

@@ -1,0 +1,61 @@
+package ft
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/option"
+	"github.com/troupedb/troupe/shard/search/schema"
+)
+
+var dropIndexSpec = command.Spec{
+	Name:       "ft.dropindex",
+	Number:     896,
+	Group:      command.GroupModule,
+	Module:     command.SearchModule,
+	Since:      "2.0.0",
+	Summary:    "Deletes a search index, and optionally its documents",
+	Complexity: "O(1), or O(N) with DD, where N is the number of keys in the database",
+	Arity:      -2,
+	Flags:      command.Write | command.Module,
+	ACL:        command.CatWrite | command.CatSlow | command.CatDangerous | command.CatSearch,
+	Route:      command.RouteBroadcast,
+	Args: []command.Arg{
+		{Name: "index", Type: command.ArgString},
+	},
+}
+
+const (
+	// Redis OM for Node.js requires this spelling.
+	errDropUnknownIndex reply.Error = "Unknown Index name"
+	errDropArgument     reply.Error = "Unknown argument"
+)
+
+func dropIndex(t *saga.Tx) error {
+	if len(t.Args) > 3 {
+		return reply.WrongArity(t.Cmd.DisplayName())
+	}
+	name, tables := string(t.Args[1]), lockTables(t)
+	encoded, exists := tables.newest.Get(keyspace.IndexDefinition, name)
+	if !exists {
+		return errDropUnknownIndex
+	}
+	t.Mode().RestartIfLarge(len(encoded))
+	def, err := schema.Decode(encoded)
+	if err != nil {
+		return err
+	}
+	if err := CheckRead(t, def); err != nil {
+		return err
+	}
+	if len(t.Args) == 3 {
+		if !engine.IsKeyword(t.Args[2], "DD") {
+			return errDropArgument
+		}
+		return option.Unsupported("DD")
+	}
+	tables.store(tables.newest.Without(keyspace.IndexDefinition, name))
+	return nil
+}
