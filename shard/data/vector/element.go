@@ -63,8 +63,8 @@ func (e Element) first(b []byte) float64 {
 	return float64(b[0])
 }
 
-// round rounds an intermediate result to the precision of distances, which is 32 bits for all types but one.
-func (e Element) round(x float64) float64 {
+// Round rounds x to the precision of distances, which is 32 bits for all types but one.
+func (e Element) Round(x float64) float64 {
 	if e == ElementFloat64 {
 		return x
 	}

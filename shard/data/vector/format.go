@@ -59,7 +59,7 @@ func (f Format) norm(blob []byte) float64 {
 	if sum == 0 {
 		return 1
 	}
-	return f.Element.round(math.Sqrt(sum))
+	return f.Element.Round(math.Sqrt(sum))
 }
 
 // Distance returns the distance between two vectors. It returns +Inf instead of NaN, so that distances are ordered.
@@ -72,10 +72,10 @@ func (f Format) Distance(a, b Vector) float64 {
 		norms := floatAt(a[f.Dim:], 0) * floatAt(b[f.Dim:], 0)
 		d = 1 - float64(float32(e.dot(a[:f.Dim], b[:f.Dim]))/norms)
 	default:
-		d = 1 - e.round(e.dot(a, b))
+		d = 1 - e.Round(e.dot(a, b))
 	}
 	if math.IsNaN(d) {
 		return math.Inf(1)
 	}
-	return f.Element.round(d)
+	return f.Element.Round(d)
 }

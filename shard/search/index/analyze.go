@@ -34,8 +34,9 @@ const _ uint = maxPosition - (MaxTokens + MaxValues*valueGap)
 
 // Record is an analyzed document that is not in an index. It is immutable.
 type Record struct {
-	entry          // whose tokens are unsorted, and have indexes of terms instead of IDs
-	terms []string // distinct keys of the dictionary
+	entry            // whose tokens are unsorted, and have indexes of terms instead of IDs
+	terms   []string // distinct keys of the dictionary
+	vectors recordVectors
 }
 
 // Key returns the name of the document.
@@ -76,6 +77,9 @@ func Analyze(def *schema.Index, key string, doc document.Document) (*Record, err
 	for i := range def.Fields {
 		if err := doc.Extract(&def.Fields[i], &values); err != nil {
 			return nil, err
+		}
+		if err := a.vectors.add(&def.Fields[i], values.Vectors); err != nil {
+			return nil, &document.FieldError{Field: i, Reason: err}
 		}
 		a.addField(&def.Fields[i], &values)
 		if a.isTooLarge() {

@@ -66,6 +66,8 @@ func (s *search) compileUnweighted(n *query.Node, fields fieldSet) clause {
 		return s.compileWord(n, fields)
 	case query.Tags:
 		return s.compileTags(n)
+	case query.VectorRange:
+		return s.vectorClause(n.Vector)
 	case query.Missing:
 		return s.compileMissing(n)
 	case query.Numbers, query.Circle:

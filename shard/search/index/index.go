@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/troupedb/troupe/shard/search/nearest"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
@@ -19,6 +20,8 @@ type Index struct {
 	dictionary btree.Map[string, termID]
 	numbers    []numberTree // by position in the schema, for NUMERIC and GEO fields
 	expiries   numberTree   // the first expiry of each entry that has one
+	vectors    []vectorField
+	links      int // counts the calls of ApplyLink
 	size       Size
 }
 
@@ -36,6 +39,8 @@ func New(def *schema.Index) *Index {
 			x.addTextField(&def.Fields[i])
 		case schema.Numeric, schema.Geo:
 			x.numbers[i] = newNumberTree()
+		case schema.Vector:
+			x.vectors = append(x.vectors, vectorField{nearest.New(vectorConfig(&def.Fields[i])), i})
 		}
 	}
 	return x
@@ -63,6 +68,9 @@ func (x *Index) Add(r *Record, previous ID) ID {
 	}
 	if expiry := e.firstExpiry(); expiry != 0 {
 		x.expiries.Set(numberItem{float64(expiry), id})
+	}
+	for i, f := range x.vectors {
+		f.Add(id, r.vectors.fields[i], previous)
 	}
 	x.size.countEntry(e, 1)
 	return id
@@ -101,6 +109,9 @@ func (x *Index) Remove(id ID) {
 	if expiry := e.firstExpiry(); expiry != 0 {
 		x.expiries.Delete(numberItem{float64(expiry), id})
 	}
+	for _, f := range x.vectors {
+		f.Remove(id)
+	}
 	x.size.countEntry(e, -1)
 	x.entries.remove(id)
 }
@@ -119,7 +130,7 @@ func (x *Index) removePosting(t termID, id ID) {
 func (x *Index) Equal(id ID, r *Record) bool {
 	e := x.entries.at(id)
 	if e.key != r.key || e.score != r.score || len(e.tokens) != len(r.tokens) || !slices.Equal(e.numbers, r.numbers) ||
-		!e.extras.equal(r.extras) {
+		!e.extras.equal(r.extras) || !x.hasVectors(id, r) {
 		return false
 	}
 	terms := make([]termID, 0, usualTerms)
@@ -140,7 +151,14 @@ func (x *Index) Key(id ID) string { return x.entries.at(id).key }
 func (x *Index) Length(id ID) uint64 { return uint64(x.entries.at(id).length) }
 
 // Size describes all entries.
-func (x *Index) Size() Size { return x.size }
+func (x *Index) Size() Size {
+	size := x.size
+	for _, f := range x.vectors {
+		size.VectorBytes += f.MemBytes()
+		size.Unlinked += f.Unlinked()
+	}
+	return size
+}
 
 // HasColumn reports whether entries store the value of a field.
 func HasColumn(f *schema.Field) bool { return f.Sortable || f.Type == schema.Numeric }

@@ -46,7 +46,7 @@ func (e *entry) columnBytes() int {
 
 // MemBytes estimates the memory that the record's entry will take, with its share of the index's structures.
 func (r *Record) MemBytes() int {
-	bytes := r.entryBytes() + r.columnBytes() + len(r.numbers)*numberTreeBytes
+	bytes := r.entryBytes() + r.columnBytes() + len(r.numbers)*numberTreeBytes + r.vectors.memBytes
 	for _, key := range r.terms {
 		sharers := entriesPerTag
 		if len(key) > maxSharedBytes {

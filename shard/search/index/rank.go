@@ -96,6 +96,8 @@ func (s *search) sortValue(match ranked) Value {
 	switch order := s.request.Order; order.By {
 	case ByScore:
 		return Value{Kind: Number, Number: match.score}
+	case ByDistance:
+		return s.vectorClause(s.request.Query.Yields[order.Position]).distance(s, match.entry)
 	case ByColumn:
 		return s.Column(match.entry.id, order.Position, s.view.Now)
 	}
@@ -111,7 +113,7 @@ func (s *search) hits(best []ranked, needScores bool) []Hit {
 	for i := 0; i < len(best) && s.err == nil; i++ {
 		s.spend(1)
 		e := best[i].entry
-		hits[i] = Hit{ID: e.id, Key: e.key, Score: best[i].score}
+		hits[i] = Hit{ID: e.id, Key: e.key, Score: best[i].score, Distances: s.distances(e)}
 		if needScores {
 			hits[i].Score, _ = s.score(e)
 		}

@@ -99,6 +99,7 @@ type Size struct {
 	Entries  int
 	Terms    int // distinct words and stems
 	Postings int // pairs of an entry and one of its terms, tags, numbers or points
+	Unlinked int // values of vector fields that are not in their graphs yet
 	// Positions counts the occurrences of words.
 	Positions                                                     int
 	EntryBytes, TermBytes, PostingBytes, ColumnBytes, VectorBytes int

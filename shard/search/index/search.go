@@ -21,8 +21,9 @@ type search struct {
 	// err is the first error of the budget. Every long loop ends once it is set.
 	err error
 
-	root     clause
-	termSets []*termSet // those that scores depend on
+	root          clause
+	termSets      []*termSet // those that scores depend on
+	vectorClauses []*vectorClause
 	positionStack
 }
 
@@ -35,7 +36,7 @@ func (x *Index) newSearch(req *Request, view View, sc scoring, budget *work.Budg
 // Match runs a request. stats is the sum of its Statistics on all indexes that share the documents.
 func (x *Index) Match(req *Request, view View, stats Statistics, budget *work.Budget) (Result, error) {
 	s := x.newSearch(req, view, newScoring(req, stats), budget)
-	result := s.rank(s.candidates())
+	result := s.rank(s.applyKNN(s.candidates()))
 	if s.err != nil {
 		return Result{}, s.err
 	}
@@ -63,7 +64,7 @@ func (s *search) applyExpiry(set *roaring.Bitmap) *roaring.Bitmap {
 	s.expiries.collect(s, interval{math.Inf(-1), float64(s.view.Now)}, affected, s.view.Entries)
 	set = roaring.AndNot(set, affected)
 	set.Or(s.filter(affected, func(e *entry) bool {
-		return !hasPassed(e.expiry, s.view.Now) && s.root.evaluate(s, e, false).matches
+		return !hasPassed(e.expiry, s.view.Now) && !s.hasExpiredVector(e) && s.root.evaluate(s, e, false).matches
 	}))
 	return set
 }
