@@ -106,7 +106,8 @@ func (s *session) transferFields(fields ...string) (parts []request) {
 
 // abortedTransfer returns an incomplete transfer that is rolled back, because it ends by exceeding a limit.
 func (s *session) abortedTransfer() request {
-	tooComplex := plain(client.Array, "HSCAN", s.accountKey(0, 0), "0", "MATCH", "*"+strings.Repeat("?", glob.MaxSegment+1))
+	pattern := "*" + strings.Repeat("?", glob.MaxSegment+1)
+	tooComplex := plain(client.Array, "HSCAN", s.accountKey(0, 0), "0", "MATCH", pattern)
 	r := s.atomically(append(s.transferFields("balance", "copy")[1:], tooComplex)...)
 	r.decode = func(v client.Value, _ []step) bool { return isErrorWith(v, reply.Undone) }
 	return r

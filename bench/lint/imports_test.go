@@ -33,6 +33,7 @@ var allowedImporters = map[string][]string{
 	"golang.org/x/crypto/x509roots/fallback":  {"cmd/package"},
 	"github.com/hashicorp/memberlist":         {"actors/membership"},
 	"github.com/hashicorp/serf":               {"actors/membership"},
+	"github.com/itchyny/timefmt-go":           {"shard/search/expr"},
 	"github.com/johannesboyne/gofakes3":       {"shard/storage/objectstore/s3test"},
 	"github.com/klauspost/compress":           {"shard/storage/archive"},
 	"github.com/minio/minio-go/v7":            {"shard/storage/objectstore/s3"},

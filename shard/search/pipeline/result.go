@@ -1,0 +1,110 @@
+package pipeline
+
+import (
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/expr"
+	"github.com/troupedb/troupe/shard/search/work"
+)
+
+// Result is the output of a pipeline. It refers neither to the index nor to the command.
+type Result struct {
+	Total int // the number of rows that there would be without the last LIMIT
+	// A row has a value for each name. After LOAD *, it ends with a list of further names and values.
+	Rows  []Row
+	names []string
+}
+
+// Size estimates the memory of r in bytes.
+func (r *Result) Size() (bytes int) {
+	for _, name := range r.names {
+		bytes += expr.Text(name).Size()
+	}
+	for _, row := range r.Rows {
+		bytes += rowBytes(row)
+	}
+	return bytes
+}
+
+// Write writes the reply of FT.AGGREGATE.
+func (r *Result) Write(out *reply.Writer, budget *work.Budget) error {
+	if !out.Resp3() {
+		out.Array(1 + len(r.Rows))
+		out.Int(int64(r.Total))
+		return r.writeRows(out, budget, r.WriteRow)
+	}
+	out.Map(5)
+	writeEmpty(out, "attributes")
+	out.Simple("format")
+	out.Simple("STRING")
+	out.Simple("results")
+	out.Array(len(r.Rows))
+	err := r.writeRows(out, budget, r.writeWrappedRow)
+	out.Simple("total_results")
+	out.Int(int64(r.Total))
+	writeEmpty(out, "warning")
+	return err
+}
+
+func writeEmpty(out *reply.Writer, name string) {
+	out.Simple(name)
+	out.Array(0)
+}
+
+func (r *Result) writeRows(out *reply.Writer, budget *work.Budget, write func(*reply.Writer, Row)) error {
+	for _, row := range r.Rows {
+		before := len(out.Buf)
+		write(out, row)
+		if out.Exceeded() {
+			return reply.ErrTooLarge
+		}
+		if err := budget.Spend(len(row) + expr.Cost(len(out.Buf)-before)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Result) writeWrappedRow(out *reply.Writer, row Row) {
+	out.Map(2)
+	out.Simple("extra_attributes")
+	r.WriteRow(out, row)
+	writeEmpty(out, "values")
+}
+
+// WriteRow writes one of r.Rows as a map, without its missing properties.
+func (r *Result) WriteRow(out *reply.Writer, row Row) {
+	var others []expr.Value
+	if len(row) > len(r.names) {
+		others = row[len(r.names)].Elements()
+	}
+	present := len(others) / 2
+	for i := range r.names {
+		if row[i].Kind() != expr.KindMissing {
+			present++
+		}
+	}
+	out.Map(present)
+	for i, name := range r.names {
+		if row[i].Kind() != expr.KindMissing {
+			out.BulkString(name)
+			writeValue(out, row[i])
+		}
+	}
+	for _, v := range others {
+		writeValue(out, v)
+	}
+}
+
+func writeValue(out *reply.Writer, v expr.Value) {
+	switch v.Kind() {
+	case expr.KindNumber, expr.KindText:
+		out.BulkString(v.String())
+	case expr.KindList:
+		out.Array(len(v.Elements()))
+		for _, element := range v.Elements() {
+			writeValue(out, element)
+		}
+	default:
+		out.Null()
+	}
+}
