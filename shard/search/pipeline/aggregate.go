@@ -30,6 +30,7 @@ type Aggregate struct {
 	// that order, and runs the remaining stages.
 	onNodes, onCoordinator []stage
 	sent                   order
+	sentWidth              int
 }
 
 // CursorOptions holds the options of WITHCURSOR. Each is 0 if it was not given.
@@ -125,22 +126,29 @@ func limitEarly(stages []stage) []stage {
 }
 
 // distribute gives the nodes the leading stages that see one row at a time. If an arrangement follows, a node sends
-// only the rows that could be in its range.
+// only the rows that could be in its range. If a grouping follows that can be split, it sends one row for each group.
 func (a *Aggregate) distribute(stages []stage) {
 	for len(stages) > 0 && (is[*apply](stages[0]) || is[*filter](stages[0])) {
 		a.onNodes, stages = append(a.onNodes, stages[0]), stages[1:]
 	}
-	a.onCoordinator, a.sent = stages, order{{slot: keySlot}}
+	a.onCoordinator, a.sent, a.sentWidth = stages, order{{slot: keySlot}}, a.plan.input.width
 	a.options.Request.Order, a.options.Request.Limit = index.Order{By: index.ByKey}, index.All
 	if len(stages) == 0 {
 		return
 	}
-	if next, ok := stages[0].(*arrangement); ok {
+	switch next := stages[0].(type) {
+	case *arrangement:
 		if len(a.onNodes) == 0 {
 			a.arrangeInIndex(next)
 		}
 		a.onNodes = append(a.onNodes, &arrangement{order: next.order, count: next.end()})
 		a.sent = slices.Concat(next.order, a.sent)
+	case *grouping:
+		if next.canSplit() {
+			first, second := next.split()
+			a.onNodes, a.onCoordinator[0] = append(a.onNodes, first), second
+			a.options.Request.Order.By, a.sent, a.sentWidth = index.Unordered, nil, next.width()
+		}
 	}
 }
 

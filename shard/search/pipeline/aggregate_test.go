@@ -49,8 +49,8 @@ var examples = []struct{ args, want string }{
 	{"* FILTER exists(@n) FILTER @n<5 LIMIT 0 1", "[3 [n 3]]"},
 	{"* SORTBY 2 @n DESC LOAD 1 __key", "[5 [n 10 __key c] [n 3 __key a] [n 2 __key b] [n 2 __key d] [__key e]]"},
 	{"* SORTBY 3 @g DESC @t LIMIT 1 2", "[5 [g y t red cherry] [g x t fig]]"},
-	{"* SORTBY 1 @n MAX 3 GROUPBY 1 @g", "[2 [g y] [g x]]"},
-	{"* GROUPBY 1 @g REDUCE SUM 1 @n AS s", "[3 [g x s 13] [g y s 4] [g nil s nan]]"},
+	{"* SORTBY 1 @n MAX 3 GROUPBY 1 @g", "[2 [g x] [g y]]"},
+	{"* GROUPBY 1 @g REDUCE SUM 1 @n AS s", "[3 [g nil s nan] [g x s 13] [g y s 4]]"},
 	{"* GROUPBY 0 REDUCE MIN 1 n AS a REDUCE MAX 1 n AS b REDUCE AVG 1 n AS c", "[1 [a 2 b 10 c 4.25]]"},
 	{"* GROUPBY 0 REDUCE STDDEV 1 n AS a REDUCE QUANTILE 2 n 0.75 AS b", "[1 [a 3.86221007542 b 3]]"},
 	{"* GROUPBY 0 REDUCE TOLIST 1 n AS a REDUCE COUNT_DISTINCT 1 g AS b", "[1 [a [3 2 10] b 2]]"},
@@ -100,6 +100,18 @@ func TestPagesDoNotChangeReplies(t *testing.T) {
 		if three.Rounds < 2 || one.LargestResponse > call.PageBytes+2*padding {
 			t.Errorf("%s: %d rounds, and a page of %d bytes", args, three.Rounds, one.LargestResponse)
 		}
+	}
+}
+
+func TestNodesSendPartialGroups(t *testing.T) {
+	// The remainder shows the last bits of the sum.
+	const args = "* GROUPBY 1 @g REDUCE SUM 1 n AS s REDUCE AVG 1 n REDUCE MIN 1 n REDUCE COUNT 0 APPLY @s%0.000001"
+	one, three := generated(t, 1, 3000, 1), generated(t, 3, 3000, 1)
+	if got, want := aggregate(three, args), aggregate(one, args); got != want || got[0] != '[' {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if one.LargestResponse > 45*100 {
+		t.Errorf("a part sent %d bytes for 45 groups", one.LargestResponse)
 	}
 }
 

@@ -114,7 +114,7 @@ type feed struct {
 func (a *Aggregate) merge(r *run, parts call.Parts) stream {
 	m := &merger{run: r, parts: parts, order: a.sent, feeds: make([]feed, parts.Len())}
 	for i := range m.feeds {
-		m.feeds[i].head = a.plan.NewRow()
+		m.feeds[i].head = make(Row, a.sentWidth)
 	}
 	return m.next
 }

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/troupedb/troupe/shard/search/expr"
 	"github.com/troupedb/troupe/shard/search/option"
@@ -13,7 +14,17 @@ type grouping struct {
 	reductions []*reduction
 	slots      []int // of the keys in the input
 	output     *scope
+	phase      phase
 }
+
+// phase tells which share of a GROUPBY a stage computes.
+type phase uint8
+
+const (
+	whole   phase = iota
+	partial       // Its rows hold the states of combiners instead of their results.
+	final         // It reads the rows of partial groupings.
+)
 
 func (b *Builder) parseGrouping(s *option.Scanner) error {
 	names, err := s.List()
@@ -69,22 +80,48 @@ func (g *grouping) define(name string) error {
 	return nil
 }
 
+// width returns the length of the stage's rows. They always have slot 0, which a later COUNT is given.
+func (g *grouping) width() int { return max(g.output.width, 1) }
+
+// canSplit reports whether all reducers are combiners.
+func (g *grouping) canSplit() bool {
+	return !slices.ContainsFunc(g.reductions, func(r *reduction) bool {
+		_, ok := r.newReducer().(combiner)
+		return !ok
+	})
+}
+
+// split returns a stage for each node, and one that combines their rows.
+func (g *grouping) split() (first, second *grouping) {
+	first, second = new(*g), new(*g)
+	first.phase, second.phase, second.slots = partial, final, nil
+	for slot := range g.slots {
+		second.slots = append(second.slots, slot)
+	}
+	return first, second
+}
+
 func (g *grouping) open(r *run, in stream) stream {
-	width := max(g.output.width, 1) // A later COUNT is given slot 0.
-	t := &groupTable{grouping: g, run: r, keys: make(Row, width), numbers: map[string]int{}}
+	t := &groupTable{grouping: g, run: r, keys: make(Row, g.width()), numbers: map[string]int{}}
 	return r.deferred(func() ([]Row, error) {
 		if err := in.each(func(row Row) error { return t.add(row, 0) }); err != nil {
 			return nil, err
 		}
 		r.total = len(t.rows)
-		return t.rows, t.finish()
+		if err := t.finish(); err != nil || g.phase == partial {
+			return t.rows, err
+		}
+		return t.rows, sortWithin(r.Budget, t.rows, func(a, b Row) (int, int) {
+			a, b = a[:len(g.slots)], b[:len(g.slots)]
+			return slices.CompareFunc(a, b, expr.Compare), expr.Cost(expr.SizeOf(a))
+		})
 	})
 }
 
-// These are estimates of the memory for an entry of a map without its key, and for an empty reducer.
+// These are estimates of the memory for an entry of a map without its key, and for an empty reducer with its state.
 const (
 	mapEntryBytes = 48
-	reducerBytes  = 96
+	reducerBytes  = 112
 )
 
 // groupTable holds the groups of one run.
@@ -130,7 +167,13 @@ func (t *groupTable) reduce(row Row) error {
 	}
 	for i, reducer := range t.reducersOf(group) {
 		slot := t.reductions[i].slot
-		if err := reducer.add(t.run, row, slot); err != nil {
+		if t.phase == final {
+			slot = len(t.slots) + i
+			err = reducer.(combiner).combine(row[slot])
+		} else {
+			err = reducer.add(t.run, row, slot)
+		}
+		if err != nil {
 			return err
 		}
 		if err := t.spend(row[slot].Size()); err != nil {
@@ -168,11 +211,15 @@ func (t *groupTable) reducersOf(group int) []reducer {
 	return t.reducers[group*len(t.reductions):][:len(t.reductions)]
 }
 
-// finish stores the results of the reducers in the rows.
+// finish stores the results or states of the reducers in the rows.
 func (t *groupTable) finish() (err error) {
 	for group, row := range t.rows {
 		for i, reducer := range t.reducersOf(group) {
-			row[len(t.slots)+i], err = reducer.result(t.run)
+			if t.phase == partial {
+				row[len(t.slots)+i] = reducer.(combiner).state()
+			} else {
+				row[len(t.slots)+i], err = reducer.result(t.run)
+			}
 			if err != nil {
 				return err
 			}

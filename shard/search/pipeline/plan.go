@@ -4,8 +4,8 @@
 // is defined again gets another slot, so everything that any LOAD needs can be read before the first stage. Each stage
 // pulls rows from the one before.
 //
-// The stages are deterministic: a sort keeps the order of ties, and groups are in the order of their first rows.
-// FT.AGGREGATE feeds them in the order of the keys, so its reply does not depend on where the documents are.
+// The stages are deterministic: a sort keeps the order of ties, and groups are sorted by their values. FT.AGGREGATE
+// feeds them in the order of the keys wherever that matters, so its reply does not depend on where the documents are.
 package pipeline
 
 import (

@@ -13,47 +13,6 @@ type reducer interface {
 	result(r *run) (expr.Value, error)
 }
 
-type count float64
-
-func (c *count) add(*run, Row, int) error {
-	*c++
-	return nil
-}
-
-func (c *count) result(*run) (expr.Value, error) { return expr.Number(float64(*c)), nil }
-
-type sum struct{ total, count float64 }
-
-func (s *sum) add(_ *run, row Row, slot int) error {
-	if x, ok := row[slot].Float(); ok {
-		s.total, s.count = s.total+x, s.count+1
-	}
-	return nil
-}
-
-func (s *sum) result(*run) (expr.Value, error) {
-	if s.count == 0 {
-		return expr.Number(math.NaN()), nil
-	}
-	return expr.Number(s.total), nil
-}
-
-type average struct{ sum }
-
-func (a *average) result(*run) (expr.Value, error) { return expr.Number(a.total / a.count), nil }
-
-// extreme finds the number whose product with sign is the largest.
-type extreme struct{ sign, largest float64 }
-
-func (e *extreme) add(_ *run, row Row, slot int) error {
-	if x, ok := row[slot].Float(); ok && e.sign*x > e.largest {
-		e.largest = e.sign * x
-	}
-	return nil
-}
-
-func (e *extreme) result(*run) (expr.Value, error) { return expr.Number(e.sign * e.largest), nil }
-
 // deviation computes the standard deviation of a sample, by Welford's method.
 type deviation struct{ count, mean, squares float64 }
 

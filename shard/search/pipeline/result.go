@@ -25,6 +25,17 @@ func (r *Result) Size() (bytes int) {
 	return bytes
 }
 
+// Take moves up to count leading rows to a new Result. It stops early once those exceed maxBytes, and returns their
+// size.
+func (r *Result) Take(count, maxBytes int) (page *Result, bytes int) {
+	page = &Result{Total: r.Total, names: r.names}
+	for len(r.Rows) > 0 && len(page.Rows) < count && bytes <= maxBytes {
+		page.Rows, bytes = append(page.Rows, r.Rows[0]), bytes+rowBytes(r.Rows[0])
+		r.Rows[0], r.Rows = nil, r.Rows[1:]
+	}
+	return page, bytes
+}
+
 // Write writes the reply of FT.AGGREGATE.
 func (r *Result) Write(out *reply.Writer, budget *work.Budget) error {
 	if !out.Resp3() {
