@@ -32,7 +32,7 @@ func (g *Graph) Connect(id uint32, ef int) {
 		return
 	}
 	node, top := g.at(id), g.at(g.entry).Level
-	start := g.descend(node.Vector, node.Level)
+	start := g.descend(g.Space, node.Vector, node.Level)
 	for layer := min(node.Level, top); layer >= 0; layer-- {
 		e := g.edit(layer)
 		start = e.connect(id, start, g.buildEF(ef))
@@ -58,7 +58,7 @@ func (g *Graph) Plan(node Node, ef int) Plan {
 		return p
 	}
 	p.candidates = make([][]Match, min(node.Level, g.at(g.entry).Level)+1)
-	start := g.descend(node.Vector, node.Level)
+	start := g.descend(g.Space, node.Vector, node.Level)
 	for layer := range slices.Backward(p.candidates) {
 		s := g.searchLayer(node.Vector, start, layer, g.buildEF(ef))
 		p.candidates[layer], start = slices.Clone(s.Results()), s.Results()[0]
@@ -116,7 +116,7 @@ func (e *editor) canLink(a, b uint32) bool { return a != b && !e.Has(edge(a, b, 
 // between returns node b with its distance from node a.
 func (e *editor) between(a, b uint32) Match {
 	e.allowance--
-	return e.measure(e.at(a).Vector, b)
+	return e.measure(e.Space, e.at(a).Vector, b)
 }
 
 // rank returns the given nodes by their distance from a node. The result is valid until the next call.

@@ -7,7 +7,16 @@ import (
 
 // Disconnect removes all edges of a node, and links its former neighbors to each other instead. Afterward the node is
 // not the entry point, unless it is the only one.
-func (g *Graph) Disconnect(id uint32) {
+func (g *Graph) Disconnect(id uint32) { g.disconnect(id, false) }
+
+// Remove disconnects and deletes a node. It takes more care than Disconnect to keep distant clusters connected, which
+// matters to searches with a low EF once most nodes have been replaced.
+func (g *Graph) Remove(id uint32) {
+	g.disconnect(id, true)
+	g.SetNode(id, Node{})
+}
+
+func (g *Graph) disconnect(id uint32, keepPaths bool) {
 	if g.entry == id && g.nodes > 1 {
 		g.SetEntry(g.successor(id))
 	}
@@ -17,7 +26,11 @@ func (g *Graph) Disconnect(id uint32) {
 		for _, neighbor := range former {
 			g.Unlink(edge(id, neighbor, layer))
 		}
-		e.pairUp(former)
+		unpaired := former
+		if keepPaths {
+			unpaired = e.keepPaths(id, former)
+		}
+		e.pairUp(unpaired)
 		e.bridge(former)
 	}
 }
@@ -43,6 +56,26 @@ func (g *Graph) nodeAfter(id uint32) uint32 {
 			return id
 		}
 	}
+}
+
+// keepPaths gives each former neighbor of a node an edge to one that was nearer to that node, unless it has one. It
+// returns the neighbors that have not gained an edge.
+func (e *editor) keepPaths(removed uint32, former []uint32) (unpaired []uint32) {
+	var nearer []uint32
+	for _, m := range e.rank(removed, former) {
+		id, partner := m.ID(), -1
+		if !slices.ContainsFunc(nearer, func(other uint32) bool { return !e.canLink(id, other) }) {
+			partner = e.nearestPartner(id, nearer)
+		}
+		if partner < 0 {
+			unpaired = append(unpaired, id)
+		} else {
+			e.Link(edge(id, nearer[partner], e.layer))
+			unpaired = slices.DeleteFunc(unpaired, func(other uint32) bool { return other == nearer[partner] })
+		}
+		nearer = append(nearer, id)
+	}
+	return unpaired
 }
 
 // pairUp replaces the edge that each of the nodes has lost with an edge to the nearest of the others that has lost one.
@@ -71,7 +104,7 @@ func (e *editor) bridge(nodes []uint32) {
 		}
 		if e.isSparse(id) && e.allowance > 0 && e.layer == 0 && e.nodes > e.Capacity(0) {
 			e.allowance -= e.ConnectWork(e.M) / e.DistanceWork()
-			e.connect(id, e.descend(e.at(id).Vector, 0), min(e.Capacity(0), MaxBuildEF))
+			e.connect(id, e.descend(e.Space, e.at(id).Vector, 0), min(e.Capacity(0), MaxBuildEF))
 		}
 	}
 }

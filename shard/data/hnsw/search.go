@@ -11,6 +11,8 @@ import (
 // Query describes a search.
 type Query struct {
 	Vector vector.Vector
+	// Space, if not nil, measures the distances from Vector instead of the space of the graph.
+	Space Space
 	// Count is the highest number of results. It must be positive.
 	Count int
 	// EF is the number of best matches from which the search keeps exploring. Higher values improve the recall.
@@ -78,11 +80,14 @@ func (g *Graph) Search(q Query) *Search {
 // the search is suspended, provided that the nodes that the filter accepts stay. A removal can end the search early.
 func (g *Graph) Explore(q Query) *Search {
 	s := g.newSearch(q)
-	s.explore(g.descend(q.Vector, 0), 0)
+	s.explore(g.descend(s.query.Space, q.Vector, 0), 0)
 	return s
 }
 
 func (g *Graph) newSearch(q Query) *Search {
+	if q.Space == nil {
+		q.Space = g.Space
+	}
 	s := searches.Get().(*Search)
 	*s = Search{graph: g, query: q, visited: s.visited, frontier: s.frontier[:0], best: s.best[:0]}
 	s.distanceWork = g.DistanceWork()
@@ -96,12 +101,12 @@ func (s *Search) Close() {
 }
 
 // descend walks greedily through the layers above the given one, and returns the nearest node that it has found.
-func (g *Graph) descend(v vector.Vector, layer int) Match {
-	nearest := g.measure(v, g.entry)
+func (g *Graph) descend(space Space, v vector.Vector, layer int) Match {
+	nearest := g.measure(space, v, g.entry)
 	for above := g.at(g.entry).Level; above > layer; {
 		start := nearest
 		for _, id := range g.Neighbors(start.ID(), above) {
-			nearest = min(nearest, g.measure(v, id))
+			nearest = min(nearest, g.measure(space, v, id))
 		}
 		if nearest == start {
 			above--
@@ -110,8 +115,8 @@ func (g *Graph) descend(v vector.Vector, layer int) Match {
 	return nearest
 }
 
-func (g *Graph) measure(v vector.Vector, id uint32) Match {
-	return match(id, g.Space.Distance(v, g.at(id).Vector))
+func (g *Graph) measure(space Space, v vector.Vector, id uint32) Match {
+	return match(id, space.Distance(v, g.at(id).Vector))
 }
 
 // prefetch starts loading the vectors of nodes, so that the cache misses overlap.
@@ -174,7 +179,7 @@ func (s *Search) offer(m Match) {
 }
 
 func (s *Search) scanNext() {
-	if m := s.graph.measure(s.query.Vector, uint32(s.expansions)); s.improves(m) {
+	if m := s.graph.measure(s.query.Space, s.query.Vector, uint32(s.expansions)); s.improves(m) {
 		s.offer(m)
 	}
 	s.work += s.distanceWork
@@ -194,7 +199,7 @@ func (s *Search) expandNext() {
 	fresh := s.visited.add(g.Neighbors((^s.frontier.pop()).ID(), s.layer)...)
 	g.prefetch(fresh)
 	for _, id := range fresh {
-		if m := g.measure(s.query.Vector, id); s.improves(m) {
+		if m := g.measure(s.query.Space, s.query.Vector, id); s.improves(m) {
 			s.frontier.push(^m)
 			s.offer(m)
 		}

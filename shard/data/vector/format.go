@@ -13,7 +13,7 @@ const (
 )
 
 // Format describes vectors that are not quantized. Such a Vector consists of its components. For Cosine, floating-point
-// components are normalized, and integers are followed by their norm.
+// components are normalized, and integers are followed by their norm. For InnerProduct, the norm always follows.
 type Format struct {
 	Element Element
 	Metric  Metric
@@ -26,16 +26,18 @@ func (f Format) BlobSize() int { return f.Dim * f.Element.Size() }
 // Size returns the length of a Vector in bytes.
 func (f Format) Size() int {
 	if f.hasNorm() {
-		return f.Dim + floatBytes
+		return f.BlobSize() + floatBytes
 	}
 	return f.BlobSize()
 }
 
-func (f Format) hasNorm() bool { return f.Metric == Cosine && f.Element.IsInteger() }
+func (f Format) hasNorm() bool {
+	return f.Metric == InnerProduct || f.Metric == Cosine && f.Element.IsInteger()
+}
 
 // Append appends the Vector for a blob of BlobSize bytes to dst.
 func (f Format) Append(dst, blob []byte) []byte {
-	if f.Metric != Cosine {
+	if f.Metric == L2 {
 		return append(dst, blob...)
 	}
 	e, norm := f.Element, f.norm(blob)
@@ -64,18 +66,28 @@ func (f Format) norm(blob []byte) float64 {
 
 // Distance returns the distance between two vectors. It returns +Inf instead of NaN, so that distances are ordered.
 func (f Format) Distance(a, b Vector) float64 {
-	var d float64
-	switch e := f.Element; {
+	switch e, n := f.Element, f.BlobSize(); {
 	case f.Metric == L2:
-		d = e.squaredDistance(a, b)
-	case f.hasNorm():
-		norms := floatAt(a[f.Dim:], 0) * floatAt(b[f.Dim:], 0)
-		d = 1 - float64(float32(e.dot(a[:f.Dim], b[:f.Dim]))/norms)
+		return f.ordered(e.squaredDistance(a, b))
+	case f.Metric == Cosine && e.IsInteger():
+		norms := floatAt(a[n:], 0) * floatAt(b[n:], 0)
+		return f.ordered(1 - float64(float32(e.dot(a[:n], b[:n]))/norms))
 	default:
-		d = 1 - e.Round(e.dot(a, b))
+		return f.ordered(1 - e.Round(e.dot(a[:n], b[:n])))
 	}
-	if math.IsNaN(d) {
+}
+
+// InvertedDistance returns the L2 distance that two vectors for InnerProduct have once each is divided by the square of
+// its norm. See Zhou, Tan, Xu and Li, "Möbius transformation for fast inner product search on graph", 2019.
+func (f Format) InvertedDistance(a, b Vector) float64 {
+	n := f.BlobSize()
+	norms := float64(floatAt(a[n:], 0)) * float64(floatAt(b[n:], 0))
+	return f.ordered(f.Element.squaredDistance(a[:n], b[:n]) / (norms * norms))
+}
+
+func (f Format) ordered(distance float64) float64 {
+	if math.IsNaN(distance) {
 		return math.Inf(1)
 	}
-	return f.Element.Round(d)
+	return f.Element.Round(distance)
 }

@@ -11,15 +11,21 @@ import (
 // graph is an HNSW graph whose nodes keep their IDs, so that a search can continue after a change.
 type graph struct {
 	hnsw.Graph
-	values  []*value // by node
-	free    []uint32 // the IDs below len(values) that have no node
-	removed []*value // the values that have nodes but no entries
-	live    int      // the number of nodes of all other values
-	changes uint64   // counts the nodes that have been added or removed
+	querySpace space
+	values     []*value // by node
+	free       []uint32 // the IDs below len(values) that have no node
+	removed    []*value // the values that have nodes but no entries
+	live       int      // the number of nodes of all other values
+	changes    uint64   // counts the nodes that have been added or removed
 }
 
 func newGraph(c Config) *graph {
-	return &graph{Graph: hnsw.Graph{Space: &space{c.Format}, M: c.neighbors(), Observer: hnsw.Unobserved{}}}
+	g := &graph{querySpace: space{c.Format}}
+	g.Space, g.M, g.Observer = &g.querySpace, c.neighbors(), hnsw.Unobserved{}
+	if c.Metric == vector.InnerProduct {
+		g.Space = &invertedSpace{g.querySpace}
+	}
+	return g
 }
 
 // space implements hnsw.Space.
@@ -28,6 +34,14 @@ type space struct{ vector.Format }
 func (s *space) Distance(a, b vector.Vector) float32 { return float32(s.Format.Distance(a, b)) }
 
 func (*space) Coincide(a, b vector.Vector, _ float32) bool { return bytes.Equal(a, b) }
+
+// invertedSpace chooses the edges for the inner product. By that product itself, the few longest vectors are the
+// nearest to all others, and they have no room for that many edges.
+type invertedSpace struct{ space }
+
+func (s *invertedSpace) Distance(a, b vector.Vector) float32 {
+	return float32(s.InvertedDistance(a, b))
+}
 
 // insert adds the node for the next vector of a value.
 func (g *graph) insert(v *value, plan hnsw.Plan) {
@@ -48,8 +62,7 @@ func (g *graph) dropNode() {
 	if len(v.nodes) > 0 {
 		g.removed = append(g.removed, v)
 	}
-	g.Disconnect(id)
-	g.SetNode(id, hnsw.Node{})
+	g.Remove(id)
 	g.values[id], g.free = nil, append(g.free, id)
 	g.changes++
 }

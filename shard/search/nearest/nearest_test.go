@@ -26,6 +26,7 @@ type fixture struct {
 	t        *testing.T
 	rand     *rand.Rand
 	perEntry int
+	offset   float64 // is added to every component
 }
 
 func newFixture(t *testing.T, metric vector.Metric) *fixture {
@@ -40,7 +41,7 @@ func (f *fixture) vectors(n int) (vectors []byte) {
 		var blob []byte
 		center, scale := rand.New(rand.NewPCG(cluster, 0)), 1+f.rand.Float64()
 		for range dim {
-			blob = f.config.Element.Append(blob, scale*(center.NormFloat64()+f.rand.NormFloat64()/2))
+			blob = f.config.Element.Append(blob, scale*(f.offset+center.NormFloat64()+f.rand.NormFloat64()/2))
 		}
 		vectors = f.config.Append(vectors, blob)
 	}
@@ -145,6 +146,14 @@ func TestRecallWithSeveralVectors(t *testing.T) {
 	f.set(all...)
 	f.link(math.MaxInt)
 	f.expectRecall("with five vectors for each entry", all)
+}
+
+func TestRecallWhenLongVectorsDominate(t *testing.T) {
+	f, all := newFixture(t, vector.InnerProduct), every(1, 2000)
+	f.offset = 3
+	f.set(all...)
+	f.link(math.MaxInt)
+	f.expectRecall("with vectors that all point in a similar direction", all)
 }
 
 func TestRecallAmongDuplicates(t *testing.T) {

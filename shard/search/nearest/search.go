@@ -96,7 +96,9 @@ type exploration struct {
 // returns +Inf if it cannot reach that many, or once it has visited as many vectors as an exact search would. That
 // happens if the candidates are all far from the query.
 func (e *exploration) run(ef, maxVisits int) (reach float64, err error) {
-	search := e.graph.Explore(hnsw.Query{Vector: e.Vector, Count: ef, EF: ef, Filter: e.accept})
+	search := e.graph.Explore(hnsw.Query{
+		Vector: e.Vector, Space: &e.graph.querySpace, Count: ef, EF: ef, Filter: e.accept,
+	})
 	defer search.Close()
 	visitWork := e.graph.DistanceWork()
 	for done := false; !done; {
