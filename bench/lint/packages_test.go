@@ -51,6 +51,7 @@ var purePackages = []string{
 	"shard/keyspace",
 	"shard/locks",
 	"shard/search/expr",
+	"shard/search/hybrid",
 	"shard/search/index",
 	"shard/search/nearest",
 	"shard/search/pipeline",

@@ -37,6 +37,8 @@ const PageBytes = 1 << 20
 // Parts connects a coordinator to its servers.
 type Parts interface {
 	Len() int
+	// Elapsed returns the time since the call began.
+	Elapsed() time.Duration
 	// Round sends each part its request, and waits for the responses, which the caller then owns. A nil request skips
 	// its part. The first round must skip none.
 	Round(requests [][]byte) (responses [][]byte, err error)

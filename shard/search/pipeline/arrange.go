@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/expr"
 	"github.com/troupedb/troupe/shard/search/option"
+	"github.com/troupedb/troupe/shard/search/work"
 )
 
 // These numbers are those of RediSearch.
@@ -194,7 +195,7 @@ func (s *sorter) add(row Row) error {
 }
 
 func (s *sorter) trim() error {
-	err := sortWithin(s.Budget, s.rows, func(a, b numberedRow) (int, int) {
+	err := work.Sort(s.Budget, s.rows, func(a, b numberedRow) (int, int) {
 		result, cost := s.order.compare(a.row, b.row)
 		return cmp.Or(result, a.number-b.number), cost
 	})

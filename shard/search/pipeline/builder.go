@@ -25,7 +25,8 @@ type Builder struct {
 	source
 	def     *schema.Index
 	stages  []stage
-	current *scope // of the stage that is being bound
+	current *scope         // of the stage that is being bound
+	hidden  map[string]int // the slots of the hidden inputs
 
 	// latest is the arrangement since the last GROUPBY, if any. As in RediSearch, SORTBY and LIMIT both change it, even
 	// if other clauses are between them.
@@ -37,11 +38,17 @@ type Builder struct {
 func NewBuilder(def *schema.Index) *Builder {
 	input := newScope()
 	input.reserve() // This is keySlot.
-	return &Builder{def: def, source: source{input: input}, current: input}
+	return &Builder{def: def, source: source{input: input}, current: input, hidden: map[string]int{}}
 }
 
 // Input defines a property whose value the caller stores in each row, and returns its slot.
 func (b *Builder) Input(name string) int { return b.input.define(name) }
+
+// HiddenInput is like Input, but the property is in the reply only if a LOAD names it.
+func (b *Builder) HiddenInput(name string) int {
+	b.hidden[name] = b.input.reserve()
+	return b.hidden[name]
+}
 
 // Parse reads the clause whose keyword s has just returned. For another keyword, it reads nothing and returns false.
 func (b *Builder) Parse(keyword string, s *option.Scanner) (known bool, err error) {
@@ -109,6 +116,9 @@ func is[T stage](s stage) bool {
 func (b *Builder) resolve(name string, mayLoad bool) (slot int, ok bool) {
 	if slot, ok := b.current.slots[name]; ok || b.current != b.input {
 		return slot, ok
+	}
+	if slot, ok := b.hidden[name]; ok {
+		return slot, true
 	}
 	switch f := b.def.Field(name); {
 	case f == nil:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/search/expr"
 	"github.com/troupedb/troupe/shard/search/option"
+	"github.com/troupedb/troupe/shard/search/work"
 )
 
 // A grouping is a GROUPBY clause. Its rows begin with the keys, which are followed by the results of the reducers.
@@ -111,7 +112,7 @@ func (g *grouping) open(r *run, in stream) stream {
 		if err := t.finish(); err != nil || g.phase == partial {
 			return t.rows, err
 		}
-		return t.rows, sortWithin(r.Budget, t.rows, func(a, b Row) (int, int) {
+		return t.rows, work.Sort(r.Budget, t.rows, func(a, b Row) (int, int) {
 			a, b = a[:len(g.slots)], b[:len(g.slots)]
 			return slices.CompareFunc(a, b, expr.Compare), expr.Cost(expr.SizeOf(a))
 		})

@@ -65,6 +65,9 @@ func nextLoaded(s *option.Scanner) (path, name string, err error) {
 
 // loadField defines a property with the original value of a field, a path or the key, and returns its slot.
 func (b *Builder) loadField(text, name string) int {
+	if slot, ok := b.hidden[text]; ok {
+		return b.input.assign(name, slot)
+	}
 	path, f := b.def.Resolve(text)
 	isNumeric := f != nil && f.Type == schema.Numeric
 	switch {

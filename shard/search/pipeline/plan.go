@@ -9,8 +9,6 @@
 package pipeline
 
 import (
-	"slices"
-
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/expr"
@@ -139,18 +137,4 @@ func (in stream) each(f func(Row) error) error {
 			return err
 		}
 	}
-}
-
-// sortWithin sorts within a budget. compare also returns its cost. After an error all elements compare as equal, which
-// ends the sort quickly.
-func sortWithin[T any](budget *work.Budget, elements []T, compare func(a, b T) (order, cost int)) (err error) {
-	slices.SortFunc(elements, func(a, b T) int {
-		if err != nil {
-			return 0
-		}
-		order, cost := compare(a, b)
-		err = budget.Spend(cost)
-		return order
-	})
-	return err
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/troupedb/troupe/shard/search/expr"
+	"github.com/troupedb/troupe/shard/search/work"
 )
 
 // A reducer summarizes one property of the rows of one group. Those that compute numbers ignore other values.
@@ -56,7 +57,7 @@ func (q *quantile) result(r *run) (expr.Value, error) {
 	if len(q.numbers) == 0 {
 		return expr.Number(math.NaN()), nil
 	}
-	err := sortWithin(r.Budget, q.numbers, func(x, y float64) (int, int) { return cmp.Compare(x, y), 1 })
+	err := work.Sort(r.Budget, q.numbers, func(x, y float64) (int, int) { return cmp.Compare(x, y), 1 })
 	rank := int(math.Ceil(q.fraction * float64(len(q.numbers))))
 	return expr.Number(q.numbers[max(rank, 1)-1]), err
 }

@@ -41,7 +41,7 @@ func (r *Result) Write(out *reply.Writer, budget *work.Budget) error {
 	if !out.Resp3() {
 		out.Array(1 + len(r.Rows))
 		out.Int(int64(r.Total))
-		return r.writeRows(out, budget, r.WriteRow)
+		return r.WriteRows(out, budget)
 	}
 	out.Map(5)
 	writeEmpty(out, "attributes")
@@ -61,6 +61,11 @@ func writeEmpty(out *reply.Writer, name string) {
 	out.Array(0)
 }
 
+// WriteRows writes each row as a map.
+func (r *Result) WriteRows(out *reply.Writer, budget *work.Budget) error {
+	return r.writeRows(out, budget, r.writeRow)
+}
+
 func (r *Result) writeRows(out *reply.Writer, budget *work.Budget, write func(*reply.Writer, Row)) error {
 	for _, row := range r.Rows {
 		before := len(out.Buf)
@@ -78,12 +83,12 @@ func (r *Result) writeRows(out *reply.Writer, budget *work.Budget, write func(*r
 func (r *Result) writeWrappedRow(out *reply.Writer, row Row) {
 	out.Map(2)
 	out.Simple("extra_attributes")
-	r.WriteRow(out, row)
+	r.writeRow(out, row)
 	writeEmpty(out, "values")
 }
 
-// WriteRow writes one of r.Rows as a map, without its missing properties.
-func (r *Result) WriteRow(out *reply.Writer, row Row) {
+// writeRow writes one of r.Rows as a map, without its missing properties.
+func (r *Result) writeRow(out *reply.Writer, row Row) {
 	var others []expr.Value
 	if len(row) > len(r.names) {
 		others = row[len(r.names)].Elements()

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -150,6 +151,8 @@ type attempt struct {
 }
 
 func (a *attempt) Len() int { return len(a.servers) }
+
+func (*attempt) Elapsed() time.Duration { return 0 }
 
 func (a *attempt) Round(requests [][]byte) (responses [][]byte, err error) {
 	a.h.Rounds++
