@@ -28,11 +28,13 @@ func (in *Info) Write(out *reply.Writer, def *schema.Index) {
 	}
 	e = slices.Concat(e, in.describeSize(), in.describeActivity())
 	e.addIf(def.StopWords != nil, "stopwords_list", bulkList(def.StopWords))
-	writeInfo(out, append(e,
+	e = append(e,
 		"dialect_stats", entries{"dialect_1", 0, "dialect_2", 0, "dialect_3", 0, "dialect_4", 0},
 		"Index Errors", append(in.Failures.total.describe(), "background indexing status", "OK"),
 		"field statistics", statistics,
-	))
+	)
+	e.addIf(in.Size.Unlinked > 0, "unlinked_vectors", in.Size.Unlinked)
+	writeInfo(out, e)
 }
 
 func describeDefinition(def *schema.Index) entries {
