@@ -19,7 +19,7 @@ const (
 	// MaxTokens limits the occurrences of words and stems.
 	MaxTokens = 1 << 19
 	// MaxValues limits the distinct words, stems and tags, together with the numbers and points. It also limits the
-	// number of strings in JSON arrays.
+	// number of strings, in which each tag of a list counts.
 	MaxValues = 1 << 16
 )
 
@@ -189,6 +189,7 @@ func (a *analyzer) addTags(f *schema.Field, list []byte) {
 		more = false
 		if f.Separator != 0 {
 			tag, list, more = bytes.Cut(list, []byte{f.Separator})
+			a.strings++
 			tag = bytes.Trim(tag, " \t\n\v\f\r")
 		}
 		if len(tag) > 0 || f.IndexEmpty {
