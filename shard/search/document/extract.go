@@ -2,6 +2,7 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -14,7 +15,7 @@ import (
 )
 
 // Values holds the values that a document has for a field of a schema. Only JSON can have more than one. Extract reuses
-// its memory.
+// its memory and limits the total work, so each document needs its own Values.
 type Values struct {
 	// Exists is false if the document lacks the field. A JSON null or an empty array exists, but has no values.
 	Exists bool
@@ -27,6 +28,7 @@ type Values struct {
 	Vectors [][]byte        // of a Vector field, as blobs of the right size
 
 	matcher jsonpath.Matcher
+	work    int // of all calls of Extract, in the units of jsonpath.Matcher
 }
 
 // Limits on the values of one field in one document.
@@ -35,7 +37,21 @@ const (
 	maxVectorBytes = 16 << 20
 )
 
-var errTooManyValues = errors.New("the field has too many values")
+// maxExtractWork limits the work for all fields of a document, of which any number can read the same large value.
+const maxExtractWork = 8 * maxPathWork
+
+var (
+	errTooManyValues = errors.New("the field has too many values")
+	errTooMuchWork   = errors.New("the document is too large to index: reading its fields takes too much work")
+)
+
+func (v *Values) spend(units int) error {
+	v.work += units
+	if v.work > maxExtractWork {
+		return errTooMuchWork
+	}
+	return nil
+}
 
 // invalid is the reason, in the words of RediSearch, for which a value cannot be indexed.
 type invalid string
@@ -71,6 +87,9 @@ func (d Document) Extract(f *schema.Field, v *Values) (err error) {
 func (v *Values) addText(f *schema.Field, text []byte) error {
 	switch f.Type {
 	case schema.Numeric:
+		if err := v.spend(len(text)); err != nil {
+			return err
+		}
 		x, ok := num.ParseFloat(text)
 		if !ok {
 			return invalidf("Invalid numeric value: '%.128s'", text)
@@ -118,6 +137,9 @@ func ParsePoint(text []byte) (geohash.Point, error) {
 func (d Document) extractJSON(f *schema.Field, v *Values) error {
 	matches, err := d.find(&v.matcher, f.Path)
 	defer v.matcher.Reset()
+	if f.Path.JSON() != nil {
+		err = cmp.Or(err, v.spend(maxPathWork-v.matcher.Work))
+	}
 	v.Exists = len(matches) > 0
 	if len(matches) == 1 && matches[0].Kind() == jsondoc.Array && f.Type != schema.Vector {
 		for c := matches[0].Children(); err == nil && c.Next(); {
@@ -136,6 +158,7 @@ func (v *Values) addJSON(f *schema.Field, value jsondoc.Value) error {
 	case len(v.Texts)+len(v.Numbers)+len(v.Vectors) == maxValues:
 		return errTooManyValues
 	case kind == jsondoc.Null:
+		return v.spend(1)
 	case kind == jsondoc.String && f.Type != schema.Numeric && f.Type != schema.Vector:
 		return v.addText(f, value.Text())
 	case kind == jsondoc.Bool && f.Type == schema.Tag:

@@ -36,6 +36,26 @@ func TestLargeDocumentsAreRefused(t *testing.T) {
 	}
 }
 
+func TestFieldsShareALimitOnWork(t *testing.T) {
+	nulls, err := document.ParseJSON("[" + strings.Repeat("null,", 100_000) + "null]")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		keyType, path string
+		doc           document.Document
+	}{
+		{"HASH", "n", document.NewHash("n", strings.Repeat("0", 100_000))},
+		{"JSON", "$", nulls},
+		{"JSON", "$..none", nulls},
+	} {
+		x := newTestIndex(t, "ON "+c.keyType+" SCHEMA "+numbered(c.path+" AS f%d NUMERIC ", 1000))
+		if _, err := Analyze(x.def, "key", c.doc); err == nil || !strings.Contains(err.Error(), "too much work") {
+			t.Errorf("%s: got %v", c.path, err)
+		}
+	}
+}
+
 // allowance is a supervisor that allows some pauses and some memory.
 type allowance struct{ pauses, bytes int }
 

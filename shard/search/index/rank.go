@@ -27,21 +27,26 @@ type ranking struct {
 func (r *ranking) compare(a, b ranked) int {
 	order := cmp.Compare(a.value.Number, b.value.Number)
 	if a.value.Kind == Text {
-		r.search.spend(min(len(a.value.Text), len(b.value.Text)) / comparedBytesPerUnit)
-		order = strings.Compare(a.value.Text, b.value.Text)
+		order = r.search.compareText(a.value.Text, b.value.Text)
 	}
 	switch {
 	case a.value.Kind != b.value.Kind:
 		return cmp.Compare(b.value.Kind, a.value.Kind)
 	case order == 0:
-		return strings.Compare(a.entry.key, b.entry.key)
+		return r.search.compareText(a.entry.key, b.entry.key)
 	case r.descending:
 		return -order
 	}
 	return order
 }
 
-const comparedBytesPerUnit = 512
+func (s *search) compareText(a, b string) int {
+	const comparedBytesPerUnit = 512
+	if units := min(len(a), len(b)) / comparedBytesPerUnit; units > 0 {
+		s.spend(units)
+	}
+	return strings.Compare(a, b)
+}
 
 func (r *ranking) offer(match ranked) {
 	if r.isTrimmed && r.compare(match, r.best[r.limit-1]) >= 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/troupedb/troupe/shard/search/query"
 	"github.com/troupedb/troupe/shard/search/work"
 )
 
@@ -36,11 +37,20 @@ func (x *Index) newSearch(req *Request, view View, sc scoring, budget *work.Budg
 // Match runs a request. stats is the sum of its Statistics on all indexes that share the documents.
 func (x *Index) Match(req *Request, view View, stats Statistics, budget *work.Budget) (Result, error) {
 	s := x.newSearch(req, view, newScoring(req, stats), budget)
+	s.reserve(height(req.Query.Root) * x.entries.bitmapBytes()) // Each level of the query keeps a bitmap.
 	result := s.rank(s.applyKNN(s.candidates()))
 	if s.err != nil {
 		return Result{}, s.err
 	}
 	return result, nil
+}
+
+func height(n *query.Node) int {
+	below := 0
+	for _, child := range n.Children {
+		below = max(below, height(child))
+	}
+	return below + 1
 }
 
 // candidates returns entries that include all matches of the root, and whether they include nothing else.

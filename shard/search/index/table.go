@@ -32,3 +32,6 @@ func (t *table[T]) remove(id uint32) {
 	var zero T
 	*t.at(id), t.free = zero, append(t.free, id)
 }
+
+// bitmapBytes returns the size of a bitmap with a bit for each ID.
+func (t *table[T]) bitmapBytes() int { return len(t.pages) * pageSize / 8 }
