@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
-// Write writes the reply of FT.INFO. Clients parse it by position, so it has every entry of RediSearch. Those that
-// describe a mechanism that Troupe lacks, such as garbage collection, are zero.
+// Write writes the reply of FT.INFO. Clients parse it by position, so it has every top-level entry of RediSearch. Those
+// that describe a mechanism that Troupe lacks, such as garbage collection, are zero.
 func (in *Info) Write(out *reply.Writer, def *schema.Index) {
 	var attributes, statistics list
 	for i := range def.Fields {

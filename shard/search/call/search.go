@@ -2,7 +2,6 @@ package call
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 	"unsafe"
@@ -31,13 +30,17 @@ type search struct {
 	returnsAll bool
 }
 
-const none = -1
+const (
+	none = -1
+	// keyProperty is the name by which RETURN refers to the key.
+	keyProperty = "__key"
+)
 
-// property is a value of a match: either a distance, or what a path selects in the document.
+// property is a value of a match: its key, a distance, or what a path selects in the document.
 type property struct {
 	name     string
 	distance int           // the position in Query.Yields, or none
-	path     *schema.Path  // nil for a distance
+	path     *schema.Path  // nil for the key and for a distance
 	field    *schema.Field // nil unless the property is in the schema
 }
 
@@ -86,13 +89,9 @@ func compareDistances(a, b row) int {
 }
 
 // best sorts the rows, and returns the first n.
-func best(rows []row, n int, compare func(a, b row) int, budget *work.Budget) (_ []row, err error) {
-	slices.SortFunc(rows, func(a, b row) int {
-		if err != nil {
-			return 0 // This ends the sort in linear time.
-		}
-		err = budget.Spend(1)
-		return compare(a, b)
+func best(rows []row, n int, compare func(a, b row) int, budget *work.Budget) ([]row, error) {
+	err := work.Sort(budget, rows, func(a, b row) (order, cost int) {
+		return compare(a, b), 1 + (len(a.Key)+len(a.sortKey.Text))/bytesPerWork
 	})
 	return rows[:min(n, len(rows))], err
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"math"
+	"strings"
 
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -12,11 +13,17 @@ import (
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
-// parseFilter reads FILTER or GEOFILTER, which are older forms of the clauses of a query.
-func (p *searchParser) parseFilter(keyword string) error {
-	parse, fieldType, arguments := parseRange, schema.Numeric, 3
+// filter is a FILTER or GEOFILTER, which are older forms of the clauses of a query.
+type filter struct {
+	field     string
+	fieldType schema.Type
+	node      *query.Node
+}
+
+func (p *searchParser) parseFilter(keyword string) (err error) {
+	f, arguments := filter{fieldType: schema.Numeric}, 3
 	if keyword == "GEOFILTER" {
-		parse, fieldType, arguments = parseCircle, schema.Geo, 5
+		f.fieldType, arguments = schema.Geo, 5
 	}
 	switch {
 	case p.Len() < arguments:
@@ -24,42 +31,60 @@ func (p *searchParser) parseFilter(keyword string) error {
 	case len(p.filters) == maxFilters:
 		return option.Errorf("ERR a search is limited to %d filters", maxFilters)
 	}
-	name, _ := p.Text()
-	node, err := parse(&p.Scanner)
-	if err != nil {
-		return err
-	}
-	if f := p.options.def.Field(name); f != nil && f.Type == fieldType {
-		node.Field = f.Number
+	f.field, _ = p.Text()
+	if f.fieldType == schema.Geo {
+		f.node, err = parseCircle(&p.Scanner)
 	} else {
-		node.Kind = query.Nothing
+		f.node, err = parseRange(&p.Scanner, f.field)
 	}
-	p.filters = append(p.filters, node)
+	p.filters = append(p.filters, f)
+	return err
+}
+
+// applyFilters intersects the query with the filters. In dialect 1, a filter on an unsuitable field matches nothing.
+func (p *searchParser) applyFilters(q *query.Query) error {
+	if len(p.filters) > 0 {
+		q.Root = query.NewNode(query.Intersection, q.Root)
+	}
+	for _, f := range p.filters {
+		switch field := p.options.def.Field(f.field); {
+		case field != nil && field.Type == f.fieldType:
+			f.node.Field = field.Number
+		case p.options.Dialect == 1:
+			f.node.Kind = query.Nothing
+		case field == nil:
+			return option.Errorf("Unknown Field '%s'", f.field)
+		default:
+			return option.Errorf("Field is not a %s field, field: %s", strings.ToLower(f.fieldType.String()), f.field)
+		}
+		q.Root.Children = append(q.Root.Children, f.node)
+	}
 	return nil
 }
 
-func parseRange(s *option.Scanner) (node *query.Node, err error) {
-	node = query.NewNode(query.Numbers)
-	node.Min, err = parseBound(s, "lower", math.Inf(1))
-	if err != nil {
-		return nil, err
+func parseRange(s *option.Scanner, field string) (*query.Node, error) {
+	low, first, lowErr := parseBound(s, "lower", math.Inf(1))
+	high, last, highErr := parseBound(s, "upper", math.Inf(-1))
+	node, err := query.NewNode(query.Numbers), cmp.Or(lowErr, highErr)
+	if err == nil && low > high {
+		err = option.Errorf("Invalid numeric range (min > max): @%s:[%f %f]", field, low, high)
 	}
-	node.Max, err = parseBound(s, "upper", math.Inf(-1))
+	node.Min, node.Max = first, last
 	return node, err
 }
 
-// parseBound reads one end of a range. It makes an exclusive end inclusive by moving it toward inside.
-func parseBound(s *option.Scanner, name string, inside float64) (float64, error) {
+// parseBound reads one end of a range. If that is exclusive, inclusive is the next number toward inside.
+func parseBound(s *option.Scanner, name string, inside float64) (bound, inclusive float64, err error) {
 	arg, _ := s.Bytes()
 	digits, isExclusive := bytes.CutPrefix(arg, []byte("("))
-	x, ok := num.ParseFloat(digits)
+	bound, ok := num.ParseFloat(digits)
 	switch {
 	case !ok:
-		return 0, option.Errorf("Bad %s range: %s", name, digits)
+		return 0, 0, option.Errorf("Bad %s range: %s", name, digits)
 	case isExclusive:
-		return math.Nextafter(x, inside), nil
+		return bound, math.Nextafter(bound, inside), nil
 	}
-	return x, nil
+	return bound, bound, nil
 }
 
 var metersPerUnit = map[string]float64{"M": 1, "KM": 1000, "MI": 1609.34, "FT": 0.3048}

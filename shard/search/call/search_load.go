@@ -1,7 +1,6 @@
 package call
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 
@@ -23,6 +22,7 @@ type loader struct {
 	hit   index.Hit
 	out   reply.Writer // the payload, if it is wanted, followed by names and values
 	count int          // of the names
+	work  int          // see Document.Work
 }
 
 // appendLoaded appends row.loaded for a hit, which is loader.count followed by loader.out.
@@ -31,12 +31,12 @@ func (s *searchServer) appendLoaded(dst []byte, hit index.Hit, budget *work.Budg
 		s.loader = newLoader(s.search, s.reader.Now())
 	}
 	l := s.loader
-	l.hit, l.out.Buf, l.count = hit, l.out.Buf[:countBytes], 0
+	l.hit, l.out.Buf, l.count, l.work = hit, l.out.Buf[:countBytes], 0, 0
 	if err := s.reader.Load(hit, l.visit); err != nil {
 		return nil, err
 	}
 	binary.LittleEndian.PutUint32(l.out.Buf, uint32(l.count))
-	return AppendBytes(dst, l.out.Buf), budget.Spend(loadWork + len(s.returned) + len(l.out.Buf)/bytesPerWork)
+	return AppendBytes(dst, l.out.Buf), budget.Spend(loadWork + l.work + len(l.out.Buf)/bytesPerWork)
 }
 
 const countBytes = 4
@@ -51,6 +51,7 @@ func newLoader(q *search, now int64) *loader {
 }
 
 func (l *loader) write(doc document.Document) error {
+	doc.Work = &l.work
 	if err := l.writePayload(doc); err != nil || !l.withContent {
 		return err
 	}
@@ -72,8 +73,8 @@ func (l *loader) write(doc document.Document) error {
 }
 
 // isSetting reports whether a field holds the language, score or payload of a document. A row leaves those out.
-func isSetting(def *schema.Index, name []byte) bool {
-	is := func(path *schema.Path) bool { return path != nil && bytes.Equal(path.Bytes(), name) }
+func isSetting[T string | []byte](def *schema.Index, name T) bool {
+	is := func(path *schema.Path) bool { return path != nil && string(path.Bytes()) == string(name) }
 	return is(def.LanguageField) || is(def.ScoreField) || is(def.PayloadField)
 }
 
@@ -110,8 +111,12 @@ func (l *loader) value(doc document.Document, p *property) (v document.Value, er
 		}
 		return v, nil
 	}
+	if p.path == nil {
+		return document.Value{Kind: document.Text, Text: []byte(l.hit.Key)}, nil
+	}
 	v, err = doc.Load(p.path, l.now)
-	if p.field != nil && p.field.Type == schema.Numeric {
+	isVerbatim := l.returnsAll && p.name == string(p.path.Bytes()) // It stands for a field of the whole hash.
+	if p.field != nil && p.field.Type == schema.Numeric && !isVerbatim {
 		v = v.AsNumber()
 	}
 	return v, err

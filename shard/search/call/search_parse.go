@@ -25,7 +25,7 @@ type searchParser struct {
 	option.Scanner
 	*search
 	returnList [][]byte
-	filters    []*query.Node
+	filters    []filter
 }
 
 // ParseSearch is the Parser of FT.SEARCH.
@@ -68,6 +68,8 @@ func (p *searchParser) option(keyword string) error {
 		return p.parseReturn()
 	case "FILTER", "GEOFILTER":
 		return p.parseFilter(keyword)
+	case "ADDSCORES":
+		return reply.Error("ADDSCORES is not supported on FT.SEARCH")
 	case "WITHCURSOR":
 		return option.Unsupported("WITHCURSOR in FT.SEARCH")
 	default:
@@ -109,6 +111,9 @@ func (p *searchParser) parseSortBy() error {
 		return reply.Error("Bad SORTBY arguments")
 	}
 	p.sortBy, p.descending = &property{name: name}, !p.Accept("ASC") && p.Accept("DESC")
+	if option.Is(p.Peek(), "MAX") {
+		return reply.Error("SORTBY MAX is not supported by FT.SEARCH")
+	}
 	return nil
 }
 
@@ -123,25 +128,23 @@ func (p *searchParser) query(text []byte) error {
 	if err != nil {
 		return err
 	}
-	if len(p.filters) > 0 {
-		q.Root = query.NewNode(query.Intersection, append(p.filters, q.Root)...)
-	}
 	p.options.Request.Query, p.nearest = q, slices.Index(q.Yields, q.KNN)
-	return nil
+	return p.applyFilters(q)
 }
 
 // resolve returns the property with the given name.
 func (q *search) resolve(name string) property {
 	hasName := func(v *query.Vector) bool { return v.Alias == name }
 	p := property{name: name, distance: slices.IndexFunc(q.options.Request.Query.Yields, hasName)}
-	if p.distance == none {
+	if p.distance == none && name != keyProperty {
 		p.path, p.field = q.options.def.Resolve(name)
 	}
 	return p
 }
 
 func (p *searchParser) resolveSortBy() error {
-	if p.sortBy == nil {
+	if p.sortBy == nil || p.limit == 0 {
+		p.sortBy = nil
 		return nil
 	}
 	*p.sortBy = p.resolve(p.sortBy.name)
@@ -161,7 +164,7 @@ func (p *searchParser) resolveReturned() error {
 	for _, clause := range p.options.Request.Query.Yields {
 		leading = append(leading, p.resolve(clause.Alias))
 	}
-	if p.sortBy != nil && p.sortBy.distance == none {
+	if p.sortBy != nil && p.sortBy.distance == none && !isSetting(p.options.def, p.sortBy.name) {
 		leading = append(leading, *p.sortBy)
 	}
 	if p.returnsAll {
@@ -170,7 +173,7 @@ func (p *searchParser) resolveReturned() error {
 	}
 	rank := func(of property) uint { return uint(find(leading, of.name)) } // none becomes the highest rank.
 	slices.SortStableFunc(requested, func(a, b property) int { return cmp.Compare(rank(a), rank(b)) })
-	p.returned, p.withContent = requested, p.withContent && len(requested) > 0
+	p.returned, p.withContent = requested, p.withContent && len(p.returnList) > 0
 	return nil
 }
 
@@ -189,7 +192,7 @@ func (p *searchParser) requestedProperties() (properties []property, err error) 
 			return nil, reply.Error("Alias for RETURN cannot be `AS`")
 		case n == maxReturned:
 			return nil, option.Errorf("ERR RETURN is limited to %d fields", maxReturned)
-		case find(properties, next.name) == none:
+		case find(properties, next.name) == none && !isSetting(p.options.def, next.name):
 			properties = append(properties, next)
 		}
 	}
@@ -211,7 +214,7 @@ func (q *search) plan() {
 	switch {
 	case q.nearest != none:
 		r.Order, r.Limit = index.Order{By: index.ByDistance, Position: q.nearest}, index.All
-	case q.sortBy == nil || q.limit == 0:
+	case q.sortBy == nil:
 		r.Order.By = index.ByScore
 	case q.sortBy.needsDocument() || r.Scorer == index.BM25StdNorm: // That scorer needs the highest of all scores.
 		r.Order.By, r.Limit = index.Unordered, index.All

@@ -165,20 +165,24 @@ func (s *searchServer) readSortKeys(rows []row, budget *work.Budget) error {
 }
 
 func (s *searchServer) loadSortKeys(rows []row, budget *work.Budget) (err error) {
+	var key *index.Value
+	var spent int
+	load := func(doc document.Document) error {
+		doc.Work = &spent
+		v, err := doc.Load(s.sortBy.path, s.reader.Now())
+		switch v.Kind {
+		case document.Number:
+			*key = index.Value{Kind: index.Number, Number: v.Number}
+		case document.Text:
+			*key = index.Value{Kind: index.Text, Text: string(v.Text)}
+		}
+		return err
+	}
 	for i := 0; err == nil && i < len(rows); i++ {
-		key := &rows[i].sortKey
-		err = s.reader.Load(rows[i].Hit, func(doc document.Document) error {
-			v, err := doc.Load(s.sortBy.path, s.reader.Now())
-			switch v.Kind {
-			case document.Number:
-				*key = index.Value{Kind: index.Number, Number: v.Number}
-			case document.Text:
-				*key = index.Value{Kind: index.Text, Text: string(v.Text)}
-			}
-			return err
-		})
+		key, spent = &rows[i].sortKey, loadWork
+		err = s.reader.Load(rows[i].Hit, load)
 		if err == nil {
-			err = cmp.Or(s.hold(len(key.Text), budget), budget.Spend(loadWork+len(key.Text)/bytesPerWork))
+			err = cmp.Or(s.hold(len(key.Text), budget), budget.Spend(spent+len(key.Text)/bytesPerWork))
 		}
 	}
 	return err

@@ -36,7 +36,7 @@ func randomIndex(t testing.TB, parts, documents int) *calltest.Harness {
 
 func TestReplyDoesNotDependOnParts(t *testing.T) {
 	one, three := randomIndex(t, 1, 1000), randomIndex(t, 3, 1000)
-	for _, query := range []string{"*", "red|sky", "'red @n:[0 9]'"} {
+	for _, query := range []string{"*", "red|sky", "'red=>[KNN 300 @v $q]'"} {
 		for _, order := range []string{"", "SORTBY n", "SORTBY t DESC", "SORTBY sorted"} {
 			for _, options := range []string{
 				"LIMIT 0 0", "LIMIT 3 4 WITHSCORES SCORER BM25STD.NORM RETURN 1 n",
@@ -117,6 +117,20 @@ func TestEveryErrorOfTheBudgetEndsTheSearch(t *testing.T) {
 	}
 }
 
+func TestPathsShareOneLimitForEachDocument(t *testing.T) {
+	h := calltest.New(t, 1, "i ON JSON SCHEMA $.t TEXT")
+	h.AddJSON("k", "["+strings.Repeat("1,", 50_000)+"1]")
+	for paths, want := range map[int]string{1: "[1 k []]", 100: "-ERR the path needs too much work for this document"} {
+		arguments := fmt.Sprint("* RETURN ", paths)
+		for i := range paths {
+			arguments += fmt.Sprint(" $..missing", i)
+		}
+		if got := search(h, arguments); got != want {
+			t.Errorf("%d paths: got %.100s", paths, got)
+		}
+	}
+}
+
 func TestUnsupportedOptionsAreRefusedByName(t *testing.T) {
 	h := randomIndex(t, 1, 0)
 	for _, name := range []string{
@@ -132,7 +146,7 @@ func TestUnsupportedOptionsAreRefusedByName(t *testing.T) {
 func FuzzSearch(f *testing.F) {
 	for _, seed := range []string{
 		"red,WITHSCORES,WITHPAYLOADS,WITHSORTKEYS,SORTBY,t,DESC,LIMIT,1,3,RETURN,4,n,t,AS,u",
-		"$q,PARAMS,2,q,a,DIALECT,2,SORTBY,n,TIMEOUT,0,FILTER,n,(1,inf",
+		"*=>[KNN 4 @v $q AS d],PARAMS,2,q,a,DIALECT,2,SORTBY,d,TIMEOUT,0,FILTER,n,(1,inf",
 		"red sky,SLOP,1,INORDER,VERBATIM,INKEYS,2,k1,k2,INFIELDS,1,t,LANGUAGE,dutch,SCORER,HAMMING,PAYLOAD,p",
 		"*,NOCONTENT,GEOFILTER,g,1,2,3,km,FORMAT,STRING",
 	} {

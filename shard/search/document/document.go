@@ -15,6 +15,9 @@ import (
 type Document struct {
 	// Expiry is that of the key or, if it is earlier, the time by which all of its fields have expired.
 	Expiry int64
+	// Work, unless it is nil, accumulates the work of finding values, in the units of a work.Budget. The limit on the
+	// work of a JSONPath then applies to that sum.
+	Work *int
 
 	form  form
 	pack  listpack.Pack
@@ -117,8 +120,21 @@ func (d Document) Clone() Document {
 
 func (d Document) packed() packedTable { return packedTable{d.pack, d.form == triples} }
 
+// bytesPerWork is how much of a hash is searched in one unit of work.
+const bytesPerWork = 32
+
+// spend adds to Work and returns the sum, or 0 if Work is nil.
+func (d Document) spend(units int) int {
+	if d.Work == nil {
+		return 0
+	}
+	*d.Work += units
+	return *d.Work
+}
+
 // get returns a field of a hash.
 func (d Document) get(field []byte) (value []byte, expiry int64, ok bool) {
+	d.spend(1 + (len(field)+len(d.pack))/bytesPerWork)
 	if d.form == table {
 		return d.table.Get(field)
 	}

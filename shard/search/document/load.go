@@ -57,8 +57,8 @@ const (
 	MaxLoadBytes = 16 << 20
 	// maxLoadedFields limits the fields of a hash that is loaded as a whole.
 	maxLoadedFields = 1 << 16
-	// maxPathWork limits the evaluation of one path, in the units of jsonpath.Matcher.
-	maxPathWork = 1 << 20
+	// maxPathWork limits the evaluation of paths; see Document.Work.
+	maxPathWork = 1 << 21
 )
 
 // ErrTooLarge means that a query would load too much of one document.
@@ -66,12 +66,15 @@ const ErrTooLarge reply.Error = "ERR a matching document is too large to load. R
 
 // find returns the matches of a path in a JSON value.
 func (d Document) find(m *jsonpath.Matcher, path *schema.Path) ([]jsondoc.Value, error) {
+	allowed := maxPathWork - d.spend(1+len(path.Bytes())/bytesPerWork)
 	parsed := path.JSON()
 	if parsed == nil {
 		return nil, nil
 	}
-	m.Work = maxPathWork
-	return m.Find(parsed, d.root)
+	m.Work = allowed
+	matches, err := m.Find(parsed, d.root)
+	d.spend(allowed - m.Work)
+	return matches, err
 }
 
 // Load returns the first value at the path. A field that has expired by now is Missing. The error is a reply.Error.

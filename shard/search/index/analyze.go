@@ -73,6 +73,9 @@ func Analyze(def *schema.Index, key string, doc document.Document) (*Record, err
 	}
 	a.entry = entry{key: key, score: float32(doc.Score(def)), tokens: make([]token, 0, usualTerms), extras: &noExtras}
 	a.rare.expiry = doc.Expiry
+	if doc.IsJSON() {
+		doc.Work = new(int) // All paths share one limit.
+	}
 	var values document.Values
 	for i := range def.Fields {
 		if err := doc.Extract(&def.Fields[i], &values); err != nil {

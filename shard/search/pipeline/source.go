@@ -154,9 +154,7 @@ func (l *Loader) readColumns(x *index.Index) error {
 }
 
 func (l *Loader) readFields(doc document.Document) error {
-	if doc.IsJSON() {
-		l.cost += len(l.pending) * expr.Cost(doc.Size()) // A path may visit all of it.
-	}
+	doc.Work = &l.cost
 	for _, f := range l.pending {
 		v, err := doc.Load(f.path, l.reader.Now())
 		if err == nil {

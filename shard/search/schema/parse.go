@@ -103,7 +103,7 @@ func (p *parser) optionValue(keyword string) (err error) {
 	case "ON":
 		x.OnJSON = option.Is(value, "JSON")
 		if !x.OnJSON && !option.Is(value, "HASH") {
-			return reply.Error("Invalid rule type")
+			return option.Errorf("Invalid rule type: %s", value)
 		}
 	case "LANGUAGE":
 		x.Language, err = ParseLanguage(value)

@@ -1,6 +1,8 @@
 package schema
 
 import (
+	"math"
+
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/option"
 )
@@ -21,7 +23,7 @@ func (p *parser) field() error {
 	p.commonOptions(&f)
 	switch {
 	case f.NoIndex && f.IndexMissing:
-		return option.Errorf("'Field `%s` cannot be defined with both `NOINDEX` and `INDEXMISSING`", f.Name)
+		return option.Errorf("'Field cannot be defined with both `NOINDEX` and `INDEXMISSING` `%s` '", f.Name)
 	case x.OnJSON && f.Path.parsed == nil:
 		return option.Errorf("Invalid JSONPath '%s' in attribute '%s' in index '%s'", f.Path, f.Name, x.Name)
 	}
@@ -95,7 +97,9 @@ func (p *parser) stringOptions(f *Field) (err error) {
 			f.NoStem = true
 		case f.Type == Text && keyword == "WEIGHT":
 			f.Weight, err = p.Float()
-			err = option.Bad("weight", err)
+			if err != nil || math.IsInf(f.Weight, 0) {
+				err = option.Bad("weight", option.ErrType)
+			}
 		case f.Type == Text && keyword == "PHONETIC":
 			err = option.Unsupported(keyword)
 		case f.Type == Tag && keyword == "CASESENSITIVE":
