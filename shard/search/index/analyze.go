@@ -216,6 +216,8 @@ func (a *analyzer) addTexts(f *schema.Field, values [][]byte) {
 		a.setKey(words, "")
 		if len(rest) == 0 && f.IndexEmpty {
 			a.addWord(f)
+		} else if len(rest) == 0 {
+			a.position++
 		}
 		for len(rest) > 0 && !a.isTooLarge() {
 			a.setKey(words, "")
@@ -227,13 +229,16 @@ func (a *analyzer) addTexts(f *schema.Field, values [][]byte) {
 	}
 }
 
+// minStemmedBytes is the size of the shortest word of a document that is stemmed. It does not apply to queries.
+const minStemmedBytes = 4
+
 // addWord adds the word whose key is in the buffer, and its stem if that differs.
 func (a *analyzer) addWord(f *schema.Field) {
 	word, _ := a.intern()
 	a.position++
 	a.length = saturatingSum(a.length, wordFrequency(f))
 	a.addToken(word, f, wordFrequency(f))
-	if f.NoStem {
+	if f.NoStem || len(a.terms[word])-len(words) < minStemmedBytes {
 		return
 	}
 	stem := a.stemOf(word)

@@ -2,6 +2,7 @@ package index
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -177,15 +178,11 @@ func (c *union) evaluate(s *search, e *entry, locate bool) (sum outcome) {
 }
 
 type intersection struct {
+	// Unless inOrder is set, rare words come first in children, because Redis measures their spread in that order.
 	children   []clause
-	byEstimate []estimatedClause
+	byEstimate []clause
 	slop       int
 	inOrder    bool
-}
-
-type estimatedClause struct {
-	clause
-	matches int
 }
 
 func (s *search) compileIntersection(n *query.Node, fields fieldSet) clause {
@@ -200,17 +197,51 @@ func (s *search) compileIntersection(n *query.Node, fields fieldSet) clause {
 	case n.Slop == query.AnySlop && s.request.HasSlop:
 		c.slop = max(s.request.Slop, query.AnySlop)
 	}
-	c.byEstimate = make([]estimatedClause, len(c.children))
-	for i, child := range c.children {
-		c.byEstimate[i] = estimatedClause{child, child.estimate()}
+	if !c.inOrder {
+		s.sortClauses(c.children, documentsWith)
 	}
-	sortWithin(s, c.byEstimate, func(a, b estimatedClause) int { return cmp.Compare(a.matches, b.matches) })
+	c.byEstimate = slices.Clone(c.children)
+	s.sortClauses(c.byEstimate, clause.estimate)
 	return c
+}
+
+// sortClauses sorts clauses by a number, and keeps the order of equal ones.
+func (s *search) sortClauses(clauses []clause, number func(clause) int) {
+	type numbered struct {
+		clause
+		number, position int
+	}
+	list := make([]numbered, len(clauses))
+	for i, c := range clauses {
+		list[i] = numbered{c, number(c), i}
+	}
+	sortWithin(s, list, func(a, b numbered) int { return cmp.Or(a.number-b.number, a.position-b.position) })
+	for i := range list {
+		clauses[i] = list[i].clause
+	}
+}
+
+// documentsWith estimates the matches of a clause on words from the statistics, so it is the same on all nodes.
+func documentsWith(c clause) (n int) {
+	switch c := c.(type) {
+	case *wordClause:
+		return c.documents
+	case *weighted:
+		return documentsWith(c.clause)
+	case *intersection:
+		return documentsWith(c.children[0]) / len(c.children)
+	case *union:
+		for _, child := range c.children {
+			n += documentsWith(child)
+		}
+		return n
+	}
+	return everyEntry
 }
 
 func (c *intersection) usesPositions() bool { return c.inOrder || c.slop != query.AnySlop }
 
-func (c *intersection) estimate() int { return c.byEstimate[0].matches }
+func (c *intersection) estimate() int { return c.byEstimate[0].estimate() }
 
 func (c *intersection) candidates(s *search, within *roaring.Bitmap) (*roaring.Bitmap, bool) {
 	exact := !c.usesPositions()

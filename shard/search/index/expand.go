@@ -11,16 +11,16 @@ import (
 // minAffixBytes is the size of the shortest prefix, suffix or infix that matches anything, as in Redis.
 const minAffixBytes = 2
 
-// expand adds the terms of a namespace that a leaf of the query matches. pattern is the leaf's normalized text.
+// expand adds the terms of a namespace that a node with a pattern matches, given its normalized text.
 func (s *search) expand(set *termSet, space namespace, n *query.Node, pattern string) {
 	switch {
-	case n.Kind == query.Term:
-		s.include(set, space.key(pattern))
 	case n.Kind == query.Fuzzy:
 		s.scanTerms(set, space, "", newFuzzyMatcher(s, pattern, int(n.Edits)).matches)
 	case n.Kind == query.Wildcard:
 		literal := pattern[:strings.IndexAny(pattern+"*", `*?\`)]
-		s.scanTerms(set, space, literal, func(term string) bool { return s.matchesWildcard(pattern, term) })
+		s.scanTerms(set, space, literal, func(term string) bool {
+			return (term != "" || space != words) && s.matchesWildcard(pattern, term)
+		})
 	case len(pattern) < minAffixBytes:
 	case n.Kind == query.Prefix:
 		s.scanTerms(set, space, pattern, func(string) bool { return true })

@@ -37,7 +37,7 @@ type modelDocument struct {
 	words     []modelWord // by position
 }
 
-// modelWord has no field if that has expired.
+// modelWord has no field if that is empty or has expired.
 type modelWord struct{ field, text string }
 
 // modelQuery is the text of a query, and its meaning.
@@ -95,6 +95,9 @@ func (g generator) document(key string) *modelDocument {
 			field = ""
 		}
 		d.fields[field] = values[i]
+		if isText && values[i] == "" {
+			d.words = append(d.words, modelWord{})
+		}
 		for word := range strings.FieldsSeq(values[i]) {
 			if isText && word != "the" {
 				d.words = append(d.words, modelWord{field, word})
@@ -139,7 +142,7 @@ func (g generator) glob() modelPattern {
 	}}
 }
 
-func (g generator) pattern() modelPattern {
+func (g generator) pattern(fields string) modelPattern {
 	word := g.word()
 	switch g.IntN(5) {
 	case 0, 1:
@@ -152,7 +155,8 @@ func (g generator) pattern() modelPattern {
 	}
 	return modelPattern{word, func(w modelWord) bool {
 		sharesStem := cmp.Or(modelStems[word], word) == cmp.Or(modelStems[w.text], w.text)
-		return w.text == word || w.field == "title" && sharesStem
+		isBareStem := w.text == modelStems[word] && fields == "title|body"
+		return w.text == word || w.field == "title" && sharesStem || isBareStem
 	}}
 }
 
@@ -171,7 +175,7 @@ func (g generator) text() modelQuery {
 	fields, slop, inOrder := g.pick("title", "body", "title|body"), g.IntN(4)-1, g.IntN(2) == 0
 	patterns, text := make([]modelPattern, 1+g.IntN(3)), ""
 	for i := range patterns {
-		patterns[i] = g.pattern()
+		patterns[i] = g.pattern(fields)
 		text += " " + patterns[i].text
 	}
 	var extends func(d *modelDocument, chosen []int) bool
@@ -203,7 +207,7 @@ func (g generator) tags() modelQuery {
 }
 
 func (g generator) numbers() modelQuery {
-	low, high := g.IntN(12)-1, 8+g.IntN(12)
+	low, high := g.IntN(10)-1, 8+g.IntN(12)
 	return modelQuery{fmt.Sprintf("@size:[(%d %d]", low, high), func(d *modelDocument) bool {
 		size, err := strconv.Atoi(d.fields["size"])
 		return err == nil && low < size && size <= high

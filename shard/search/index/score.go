@@ -101,6 +101,9 @@ func (sc *scoring) term(e *entry, frequency, rarity float64) float64 {
 
 // filter returns the score of a clause on numbers or points.
 func (sc *scoring) filter(e *entry) float64 {
+	if sc.scorer.isStandardBM25() {
+		return 0
+	}
 	return sc.term(e, 1, 1)
 }
 

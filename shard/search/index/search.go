@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -125,16 +126,12 @@ func appendWithin[T any](s *search, list []T, element T) []T {
 	return append(list, element)
 }
 
-// sortWithin sorts a list within the budget of a search. After an error, all elements are equal, which ends the sorting
-// in linear time.
+// sortWithin sorts a list within the budget of a search. compare may spend more of it.
 func sortWithin[T any](s *search, list []T, compare func(a, b T) int) {
-	slices.SortFunc(list, func(a, b T) int {
-		s.spend(1)
-		if s.err != nil {
-			return 0
-		}
-		return compare(a, b)
-	})
+	if s.err == nil && len(list) > 1 {
+		err := work.Sort(s.budget, list, func(a, b T) (order, cost int) { return compare(a, b), 1 })
+		s.err = cmp.Or(s.err, err)
+	}
 }
 
 // TermMatcher lists the words, stems and tags of a request that an entry has.

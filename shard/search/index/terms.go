@@ -26,14 +26,19 @@ func (f *textField) frequency(isStem bool) float64 {
 }
 
 // fieldSet is a set of TEXT fields, by TextNumber.
-type fieldSet [schema.MaxTextFields / 64]uint64
+type fieldSet [2]uint64
+
+var _ fieldSet = [schema.MaxTextFields / 64]uint64{}
 
 func (f *fieldSet) add(field int)     { f[field/64] |= 1 << (field % 64) }
 func (f fieldSet) has(field int) bool { return f[field/64]&(1<<(field%64)) != 0 }
 
-// restrict returns the fields of a set that are at the given positions of the schema, or all if positions is nil.
+func (f fieldSet) and(g fieldSet) fieldSet { return fieldSet{f[0] & g[0], f[1] & g[1]} }
+
+// restrict returns the fields of a set that are at the given positions of the schema. It keeps all of them if
+// positions is nil, or if the index has the option NOFIELDS.
 func (x *Index) restrict(fields fieldSet, positions []int) (kept fieldSet) {
-	if positions == nil {
+	if positions == nil || x.def.NoFields {
 		return fields
 	}
 	for _, i := range positions {
@@ -120,35 +125,37 @@ func (c *termSet) each(s *search, e *entry, f func(*queryTerm, []token)) {
 // wordClause matches a word, a stem or the words that fit a pattern. The best of them gives the score.
 type wordClause struct {
 	termSet
-	fields fieldSet
+	fields    fieldSet
+	documents int // that have the term according to the statistics, or everyEntry for a pattern
 }
 
 func (s *search) compileWord(n *query.Node, fields fieldSet) clause {
 	word := text.Lower(n.Text)
-	exact := &wordClause{fields: fields}
-	s.expand(&exact.termSet, words, n, word)
-	s.finish(&exact.termSet)
-	if n.Kind != query.Term || n.Verbatim || s.request.Verbatim {
+	if n.Kind != query.Term {
+		c := &wordClause{fields: fields, documents: everyEntry}
+		s.expand(&c.termSet, words, n, word)
+		s.finish(&c.termSet)
+		return c
+	}
+	exact := s.compileKey(words.key(word), fields)
+	stemmed := fields.and(s.stemmedFields)
+	if n.Verbatim || s.request.Verbatim || stemmed == (fieldSet{}) {
 		return exact
 	}
-	stemmed := fields
-	for i := range stemmed {
-		stemmed[i] &= s.stemmedFields[i]
-	}
-	if stemmed == (fieldSet{}) {
-		return exact
+	if fields != s.allFields { // As in Redis, a search of all fields also finds the bare stem in NOSTEM fields.
+		fields = stemmed
 	}
 	// A word that is its own stem is indexed only as a word.
 	stem := text.StemmerFor(cmp.Or(s.request.Language, s.def.Language)).Stem(word)
-	forms := []clause{exact, s.compileKey(stems.key(stem), stemmed)}
+	forms := []clause{exact, s.compileKey(stems.key(stem), fields)}
 	if stem != word {
-		forms = append(forms, s.compileKey(words.key(stem), stemmed))
+		forms = append(forms, s.compileKey(words.key(stem), fields))
 	}
 	return &union{forms}
 }
 
 func (s *search) compileKey(key string, fields fieldSet) clause {
-	c := &wordClause{fields: fields}
+	c := &wordClause{fields: fields, documents: int(s.scoring.stats.frequencies[key])}
 	s.include(&c.termSet, key)
 	s.finish(&c.termSet)
 	return c
@@ -183,29 +190,50 @@ func (c *wordClause) evaluate(s *search, e *entry, locate bool) (best outcome) {
 	return best
 }
 
-// tagClause matches the tags of one field.
+// tagClause matches a list of tags, whose scores add up, or a pattern, whose best tag gives the score.
 type tagClause struct {
 	termSet
-	field int
+	field     int
+	isPattern bool
 }
 
+// compileTags makes one clause of all literal tags, so that the work for an entry does not grow with their number.
 func (s *search) compileTags(n *query.Node) clause {
-	c := &tagClause{field: n.Field}
-	for i := 0; i < len(n.Children) && s.err == nil; i++ {
-		s.expand(&c.termSet, tagsOf(n.Field), n.Children[i], normalizeTag(&s.def.Fields[n.Field], n.Children[i].Text))
+	list := &tagClause{field: n.Field}
+	var patterns []clause
+	for _, child := range n.Children {
+		tag := normalizeTag(&s.def.Fields[n.Field], child.Text)
+		if child.Kind == query.Term {
+			s.include(&list.termSet, tagsOf(n.Field).key(tag))
+			continue
+		}
+		c := &tagClause{field: n.Field, isPattern: true}
+		s.expand(&c.termSet, tagsOf(n.Field), child, tag)
+		s.finish(&c.termSet)
+		patterns = append(patterns, c)
 	}
-	s.finish(&c.termSet)
-	return c
+	s.finish(&list.termSet)
+	if patterns == nil {
+		return list
+	}
+	return &union{append(patterns, list)}
 }
 
-func (c *tagClause) evaluate(s *search, e *entry, _ bool) (best outcome) {
-	c.each(s, e, func(t *queryTerm, _ []token) {
-		best = outcome{matches: true, score: max(best.score, s.scoring.term(e, 1, t.rarity))}
-	})
-	if e.hasExpired(c.field, s.view.Now) {
+func (c *tagClause) evaluate(s *search, e *entry, _ bool) outcome {
+	scores := make([]float64, 0, 4)
+	c.each(s, e, func(t *queryTerm, _ []token) { scores = append(scores, s.scoring.term(e, 1, t.rarity)) })
+	switch {
+	case len(scores) == 0 || e.hasExpired(c.field, s.view.Now):
 		return outcome{}
+	case len(scores) == 1 || c.isPattern:
+		return outcome{matches: true, score: slices.Max(scores)}
 	}
-	return best
+	slices.Sort(scores) // The rounding of the sum must not depend on the IDs of the terms.
+	sum := outcome{matches: true, spread: len(scores) - 1}
+	for _, score := range scores {
+		sum.score = s.scoring.either(sum.score, score)
+	}
+	return sum
 }
 
 // missingClause matches the entries that lack a field.

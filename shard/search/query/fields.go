@@ -1,8 +1,10 @@
 package query
 
 import (
+	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/shard/data/geohash"
@@ -59,9 +61,12 @@ func (p *parser) field(name token, want schema.Type) (position int, ok bool) {
 	return position, ok
 }
 
-// bind sets the field of a clause. A clause without a suitable field matches nothing.
+// bind sets the field of a clause. In dialect 1, a field of another type matches nothing.
 func (p *parser) bind(n *Node, name token, want schema.Type) *Node {
 	position, ok := p.field(name, want)
+	if position < 0 {
+		return p.node(omitted)
+	}
 	if !ok {
 		return p.node(Nothing)
 	}
@@ -90,10 +95,11 @@ func (p *parser) missing() *Node {
 	p.advance()
 	p.expect('(')
 	n := p.node(Missing)
-	n.Field = p.position(p.fieldName(fieldName).text)
+	name := p.fieldName(fieldName)
+	n.Field = p.position(name.text)
 	p.expect(')')
 	if p.err == nil && !p.def.Fields[n.Field].IndexMissing {
-		p.fail("'ismissing' requires defining the field with 'INDEXMISSING'")
+		p.failAt(name, "'ismissing' requires defining the field with 'INDEXMISSING'")
 	}
 	return n
 }
@@ -101,25 +107,38 @@ func (p *parser) missing() *Node {
 // brackets parses a range of numbers or vectors, or a circle.
 func (p *parser) brackets(name token) *Node {
 	p.advance()
-	if p.atKeyword("VECTOR_RANGE") {
+	if p.dialect > 1 && p.at(word, quoted) {
 		return p.vectorRange(name)
 	}
 	low := p.bound()
-	high := low
-	if !p.at(']') || low.exclusive || p.dialect == 1 {
-		high = p.bound()
+	if p.at(']') && !low.exclusive && p.dialect > 1 {
+		p.advance()
+		only := limit{value: p.float(low)}
+		return p.bind(p.numbers(only, only), name, schema.Numeric)
 	}
-	if !p.at(']') {
+	high := p.bound()
+	if !p.at(']') && !low.exclusive && !high.exclusive {
 		return p.bind(p.circle(low, high), name, schema.Geo)
 	}
-	p.advance()
-	return p.bind(p.numbers(p.limit(low, lower), p.limit(high, upper)), name, schema.Numeric)
+	p.expect(']')
+	from, to := p.limit(low, "lower", math.Inf(1)), p.limit(high, "upper", math.Inf(-1))
+	if from.value > to.value {
+		p.reject("Invalid numeric range (min > max): @%s:[%v %v]", name.text, from, to)
+	}
+	return p.bind(p.numbers(from, to), name, schema.Numeric)
 }
 
 // bound is a number or a parameter, with the marks before it.
 type bound struct {
 	token
 	exclusive, negated bool
+}
+
+func (b bound) signed(v float64) float64 {
+	if b.negated {
+		return -v
+	}
+	return v
 }
 
 func (p *parser) bound() (b bound) {
@@ -129,39 +148,49 @@ func (p *parser) bound() (b bound) {
 	return b
 }
 
-// side is an end of a range.
-type side struct {
-	name   string
-	inward float64 // the direction toward the other end
+// limit is an end of a range.
+type limit struct {
+	value     float64
+	exclusive bool
 }
 
-var lower, upper = side{"lower", math.Inf(1)}, side{"upper", math.Inf(-1)}
+func (l limit) String() string {
+	if math.IsInf(l.value, 0) {
+		return string(num.AppendDouble(nil, l.value))
+	}
+	return fmt.Sprintf("%f", l.value)
+}
 
-// limit returns the last number that is within a bound, or NaN if there is none.
-func (p *parser) limit(b bound, s side) float64 {
-	text, exclusive := strings.CutPrefix(p.value(b.token), "(")
-	v, ok := num.ParseFloat([]byte(text))
-	if !ok {
-		p.reject("Bad %s range: %s", s.name, text)
-	}
-	if b.negated {
-		v = -v
-	}
+// inclusive returns the first number within the limit, in the direction of an infinity. It is NaN if there is none.
+func (l limit) inclusive(inward float64) float64 {
 	switch {
-	case !exclusive && !b.exclusive:
-		return v
-	case v == s.inward:
+	case !l.exclusive:
+		return l.value
+	case l.value == inward:
 		return math.NaN()
 	}
-	return math.Nextafter(v, s.inward)
+	return math.Nextafter(l.value, inward)
 }
 
-func (p *parser) numbers(low, high float64) *Node {
-	if math.IsNaN(low) || math.IsNaN(high) {
-		return p.node(Nothing)
+// limit evaluates a bound. A parameter must not be the infinity that belongs to the other end.
+func (p *parser) limit(b bound, side string, opposite float64) limit {
+	if !b.isParameter {
+		return limit{p.float(b), b.exclusive}
 	}
+	text, exclusive := strings.CutPrefix(p.value(b.token), "(")
+	v, ok := num.ParseFloat([]byte(text))
+	if !ok || b.signed(v) == opposite {
+		p.reject("Bad %s range: %s", side, text)
+	}
+	return limit{b.signed(v), exclusive || b.exclusive}
+}
+
+func (p *parser) numbers(low, high limit) *Node {
 	n := p.node(Numbers)
-	n.Min, n.Max = low, high
+	n.Min, n.Max = low.inclusive(math.Inf(1)), high.inclusive(math.Inf(-1))
+	if math.IsNaN(n.Min) || math.IsNaN(n.Max) {
+		n.Kind = Nothing
+	}
 	return n
 }
 
@@ -170,14 +199,13 @@ func (p *parser) comparison(name token) *Node {
 	if p.at('(') {
 		p.syntaxError()
 	}
-	b := p.bound()
-	b.exclusive = len(operator) == 1
-	low, high := math.Inf(-1), math.Inf(1)
-	if operator[0] != '<' {
-		low = p.limit(b, lower)
-	}
-	if operator[0] != '>' {
-		high = p.limit(b, upper)
+	low := limit{p.float(p.bound()), len(operator) == 1}
+	high := low
+	switch operator[0] {
+	case '<':
+		low = limit{value: math.Inf(-1)}
+	case '>':
+		high = limit{value: math.Inf(1)}
 	}
 	n := p.bind(p.numbers(low, high), name, schema.Numeric)
 	if operator == "!=" {
@@ -189,15 +217,16 @@ func (p *parser) comparison(name token) *Node {
 const badNumericParameter = "Invalid numeric value (%s) for parameter `%s`"
 
 func (p *parser) float(b bound) float64 {
+	if !b.isParameter {
+		v, _ := strconv.ParseFloat(b.text, 64) // The lexer has checked the syntax, and an overflow gives an infinity.
+		return b.signed(v)
+	}
 	text := p.value(b.token)
 	v, ok := num.ParseFloat([]byte(text))
 	if !ok {
 		p.reject(badNumericParameter, text, b.text)
 	}
-	if b.negated {
-		return -v
-	}
-	return v
+	return b.signed(v)
 }
 
 var metersPerUnit = map[string]float64{"m": 1, "km": 1000, "mi": 1609.34, "ft": 0.3048}

@@ -14,7 +14,7 @@ const (
 	quoted            // "a b" or 'a b', in dialect 2
 	pattern           // a*, *a, *a* or w'a'
 	arrow             // =>
-	comparison        // ==, !=, <, <=, > or >=, in dialect 2
+	comparison        // ==, !=, <, <=, > or >=, after the name of a field in dialect 2
 	ignored           // white space, and punctuation without a meaning
 )
 
@@ -46,12 +46,14 @@ func (l *lexer) advance() token {
 		t, size := l.scan(l.input[l.next:])
 		t.offset += l.next
 		l.next += size
-		if t.symbol != ignored {
+		if t.symbol != ignored && (t.symbol != comparison || current.symbol == fieldName) {
 			l.token = t
 			break
 		}
 	}
-	if l.token.text != "" && l.token.symbol != comparison || l.token.symbol == quoted {
+	if l.token.symbol == comparison {
+		l.token.offset = current.offset
+	} else if l.token.text != "" || l.token.symbol == quoted {
 		l.near = l.token.text
 	}
 	return current
@@ -76,7 +78,7 @@ func (l *lexer) scan(s string) (token, int) {
 		size := 1 + wordSize(s[1:])
 		return token{symbol: fieldName, text: s[1:size]}, size
 	case strings.HasPrefix(s, "=>"):
-		return token{symbol: arrow}, 2
+		return token{symbol: arrow, text: s[1:min(3, len(s))]}, 2 // Redis quotes these bytes in an error.
 	case l.dialect > 1 && strings.IndexByte("=!<>", c) >= 0 && strings.HasPrefix(s[1:], "="):
 		return token{symbol: comparison, text: s[:2]}, 2
 	case l.dialect > 1 && (c == '<' || c == '>'):
@@ -155,9 +157,6 @@ func wordSize(s string) (size int) {
 func (l *lexer) numberSize(s string) int {
 	signs := "+-"
 	if rest := skipOne(s, signs); strings.HasPrefix(rest, "inf") || l.dialect > 1 && hasPrefixFold(rest, "inf") {
-		if l.dialect > 1 && hasPrefixFold(rest, "infinity") {
-			return len(s) - len(rest) + len("infinity")
-		}
 		return len(s) - len(rest) + len("inf")
 	}
 	if l.dialect == 1 {

@@ -51,7 +51,7 @@ func Parse(def *schema.Index, input string, options Options) (*Query, error) {
 		return nil, p.err
 	}
 	q.Yields = p.finishVectors()
-	p.validate(q.Root, nil, 0)
+	p.checkEmptyTerms(q.Root, nil)
 	if p.invalid != nil {
 		return nil, p.invalid
 	}
@@ -166,7 +166,8 @@ func (p *parser) root() *Node {
 	return p.node(Everything)
 }
 
-// omitted is the kind of a clause that has only stop words. The clause around it leaves it out.
+// omitted is the kind of a clause that has only stop words, or filters by an unknown field in dialect 1. The clause
+// around it leaves it out.
 const omitted Kind = 255
 
 func orNothing(n *Node) *Node {
@@ -192,12 +193,12 @@ type grammar struct {
 }
 
 var grammars = [...]grammar{
-	1: {optional: 1, not: 4, field: 3, and: 6, or: 7, next: [128]precedence{
-		'~': 1, '"': 2, '-': 4, number: 5, word: 5, pattern: 5, '%': 5, '(': 5, fieldName: 5, '|': 7, arrow: 8,
+	1: {optional: 1, not: 2, field: 3, and: 3, or: 4, next: [128]precedence{
+		'~': 1, '"': 2, '-': 2, number: 3, word: 3, pattern: 3, '%': 3, '(': 3, fieldName: 3, '|': 4, arrow: 5,
 	}},
-	2: {or: 1, and: 2, not: 2, optional: 2, field: 3, next: [128]precedence{
-		'|': 1, '~': 2, '-': 2, '%': 2, '(': 2, number: 2, word: 2, parameter: 2, quoted: 2, pattern: 2, fieldName: 2,
-		arrow: 3,
+	2: {or: 1, not: 2, optional: 2, field: 2, and: 3, next: [128]precedence{
+		'|': 1, '~': 2, '-': 2, '(': 2, '"': 2, word: 2, quoted: 2, fieldName: 2,
+		parameter: 3, '%': 3, number: 3, pattern: 3, arrow: 4,
 	}},
 }
 
@@ -282,12 +283,8 @@ func (p *parser) prefixed(kind Kind, level precedence) *Node {
 	return p.node(kind, operand)
 }
 
-// validate checks what depends on the ancestors of a node. Attributes can deepen a tree without nesting in the query.
-func (p *parser) validate(n *Node, fields []int, depth int) {
-	if depth > MaxDepth {
-		p.reject(tooDeep)
-		return
-	}
+// checkEmptyTerms rejects a search for the empty string in fields that do not index it.
+func (p *parser) checkEmptyTerms(n *Node, fields []int) {
 	if n.Kind == Tags {
 		fields = []int{n.Field}
 	} else if n.TextFields != nil {
@@ -298,6 +295,6 @@ func (p *parser) validate(n *Node, fields []int, depth int) {
 		p.reject("Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
 	}
 	for _, child := range n.Children {
-		p.validate(child, fields, depth+1)
+		p.checkEmptyTerms(child, fields)
 	}
 }

@@ -30,9 +30,12 @@ func (p *parser) vector(name token) *vectorClause {
 
 // vectorRange parses "VECTOR_RANGE radius $blob]".
 func (p *parser) vectorRange(name token) *Node {
-	p.advance()
+	command := p.advance()
 	radius := p.bound()
 	v := p.vector(name)
+	if !strings.EqualFold(command.text, "VECTOR_RANGE") {
+		p.failAt(command, "Syntax error: expecting vector similarity range command")
+	}
 	v.isRange, v.Radius = true, p.float(radius)
 	p.expect(']')
 	n := p.node(VectorRange)

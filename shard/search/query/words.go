@@ -18,7 +18,7 @@ func (p *parser) words() *Node {
 		return p.fuzzy()
 	case p.at(quoted):
 		return p.phrase()
-	case p.at('"') && p.dialect == 1:
+	case p.at('"'):
 		return p.phraseOfTokens()
 	case p.atStopWord():
 		p.advance()
@@ -42,7 +42,7 @@ func (p *parser) isStopWord(s string) bool {
 func (p *parser) atStopWord() bool { return p.at(word) && p.isStopWord(p.token.text) }
 
 // wordList parses consecutive words, which in dialect 1 bind more tightly than any operator. The first word must not be
-// a stop word.
+// a stop word. Outside a phrase, only the first two can be numbers.
 func (p *parser) wordList(kind Kind) *Node {
 	if p.atStopWord() {
 		p.syntaxError()
@@ -52,7 +52,7 @@ func (p *parser) wordList(kind Kind) *Node {
 		return first
 	}
 	list := p.node(kind, first)
-	for ; p.at(word, number); p.advance() {
+	for ; p.at(word) || p.at(number) && (kind == Phrase || len(list.Children) == 1); p.advance() {
 		if !p.atStopWord() {
 			list.Children = append(list.Children, p.leaf(Term, p.value(p.token)))
 		}
@@ -63,6 +63,9 @@ func (p *parser) wordList(kind Kind) *Node {
 // phraseOfTokens parses a phrase in dialect 1, whose quotes are tokens.
 func (p *parser) phraseOfTokens() *Node {
 	p.advance()
+	if p.dialect > 1 { // The quote is not closed.
+		p.syntaxError()
+	}
 	n := p.wordList(Phrase)
 	p.expect('"')
 	n.Verbatim = true
@@ -95,6 +98,9 @@ func (p *parser) phrase() *Node {
 }
 
 func (p *parser) pattern() *Node {
+	if p.dialect == 1 && p.token.isParameter {
+		p.syntaxError()
+	}
 	t := p.advance()
 	if t.kind == Wildcard && !t.isParameter {
 		return p.leaf(Wildcard, t.text)
@@ -107,7 +113,7 @@ func (p *parser) fuzzy() *Node {
 	for ; n.Edits < maxEdits && p.at('%'); p.advance() {
 		n.Edits++
 	}
-	n.Text = p.value(p.operand(word, number))
+	n.Text = p.value(p.operand(word, number, quoted))
 	for range n.Edits {
 		p.expect('%')
 	}
@@ -125,7 +131,12 @@ func (p *parser) tags() *Node {
 		p.advance()
 		n.Children = append(n.Children, p.tag())
 	}
-	p.expect('}')
+	if p.dialect > 1 {
+		p.expect('}')
+	}
+	for p.dialect == 1 && p.at('}') { // Dialect 1 allows any number of them.
+		p.advance()
+	}
 	return n
 }
 
@@ -134,9 +145,18 @@ func (p *parser) tag() *Node {
 	if p.at(pattern) {
 		return p.pattern()
 	}
-	parts := append(make([]string, 0, 4), p.value(p.operand(word, number, quoted)))
+	parts := append(make([]string, 0, 4), p.tagWord())
 	for p.at(word, number, quoted, parameter) {
-		parts = append(parts, p.value(p.operand(word, number, quoted)))
+		parts = append(parts, p.tagWord())
 	}
 	return p.leaf(Term, strings.Join(parts, " "))
+}
+
+// tagWord parses a part of a tag. Unlike in text, the value of a parameter can have escapes.
+func (p *parser) tagWord() string {
+	t := p.operand(word, number, quoted)
+	if t.isParameter {
+		return unescape(p.value(t))
+	}
+	return p.value(t)
 }

@@ -22,11 +22,8 @@ import (
 	"github.com/blevesearch/snowballstem/turkish"
 )
 
-// A word is stemmed only if its length in bytes is within these limits.
-const (
-	minStemmedBytes = 4
-	maxStemmedBytes = 256
-)
+// maxStemmedBytes is the size above which a word is its own stem.
+const maxStemmedBytes = 256
 
 // Stemmer reduces the words of one language to their stems.
 type Stemmer func(*snowballstem.Env) bool
@@ -57,7 +54,7 @@ func StemmerFor(language string) Stemmer { return stemmers[language] }
 
 // Stem returns the stem of a lower-case word.
 func (s Stemmer) Stem(word string) string {
-	if len(word) < minStemmedBytes || len(word) > maxStemmedBytes {
+	if len(word) > maxStemmedBytes {
 		return word
 	}
 	env := snowballstem.NewEnv(word)
