@@ -297,6 +297,12 @@ func (t *InlineTxn) Commit(out *reply.Writer) {
 	if len(t.logs) > 0 {
 		out.WaitForPosition = max(out.WaitForPosition, t.replyPosition, changelog.AppendCombined(t.logs))
 	}
+	if t.writes && len(t.held) > 0 {
+		version := t.held[0].engine.Version() // It is read once, so that a search sees all of the changes or none.
+		for _, s := range t.held {
+			s.engine.IndexInlineTxn(version)
+		}
+	}
 	if len(t.feeds) > 0 {
 		feed.FlushCombined(t.feeds)
 	}
@@ -326,6 +332,9 @@ func (t *InlineTxn) Rollback() {
 		s.engine.KS.Rollback(s.journal)
 		if l := s.engine.Changelog(); l != nil && changed {
 			l.DiscardChanges()
+		}
+		if changed && s.engine.KS.Indexed {
+			s.engine.KS.IndexSource.Abort(0)
 		}
 		t.events = s.engine.DrainEvents(t.events[:0])
 	}

@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -50,3 +51,17 @@ func (v View) Scan(db int, cursor uint64, count int, visit func(KeyInfo)) (next 
 		})
 	})
 }
+
+// TryVisit calls f on the shard, using the calling goroutine, and reports whether it did. It does nothing if the shard
+// is still busy after TryLockWait. f must not change the shard's keys.
+func (h *Handle) TryVisit(f func()) (ran bool) {
+	if !h.TryLockWait() {
+		return false
+	}
+	defer h.Unlock()
+	f()
+	return true
+}
+
+// Visit is like TryVisit, but blocks until the shard is free. If f panics, Visit returns.
+func (h *Handle) Visit(f func()) { h.call(func(*engine.Engine) { f() }) }

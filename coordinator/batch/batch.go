@@ -54,7 +54,7 @@ func (b *Batch[C]) open(q *queue[C], call *saga.Call) {
 	b.call = b.calls.Reset(env, call.DB, call.Now, &b.out)
 	b.calls.Hot = q.serial
 	switch q.kind {
-	case programReads, programWrites:
+	case programReads, programWrites, searches:
 		b.calls.SetInterleaved()
 	case repeatedCalls:
 		b.calls.SetRepeated(env, &b.call)

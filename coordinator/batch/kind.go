@@ -19,6 +19,7 @@ const (
 	programWrites             // write calls that run a saga.Program and do not conflict with each other
 	repeatedCalls             // calls with identical arguments
 	scriptCalls               // scripts and functions
+	searches                  // calls that run node steps, which cannot share a round with other steps
 	numKinds
 	unbatched = numKinds
 )
@@ -66,6 +67,8 @@ func (b *Batcher[C]) kindOf(call *saga.Call) kind {
 	switch ok, readOnly := b.env.CanInterleave(call); {
 	case !ok:
 		return unbatched
+	case b.env.ReadsSnapshot(call.Cmd):
+		return searches
 	case readOnly:
 		return programReads
 	}

@@ -66,7 +66,8 @@ type Attempt struct {
 	recipient int    // the index in nodes of the latest request's recipient, or toHome
 	errs      uint64 // the number of error replies in the latest round
 
-	timing engine.Timing // see TakeTiming
+	timing  engine.Timing // see TakeTiming
+	version txn.Version   // the latest version in any response, at which the attempt commits
 	buffers
 }
 
@@ -319,6 +320,7 @@ func (a *Attempt) handleRoundResponse(n *node, resp *engine.SagaResponse) {
 		}
 		a.saveReplies(n, resp)
 		a.timing.Merge(resp.Timing)
+		a.version = a.version.Max(resp.Version)
 		a.endRoundIfComplete()
 	case engine.ResponseFailed:
 		a.Abort(StepFailed)

@@ -91,7 +91,7 @@ func (a *Attempt) homeRequest() Action {
 	case cancelDue:
 		req.Kind = engine.RequestCancel
 	case decideDue:
-		req.Kind, a.home.decision = engine.RequestDecide, requested
+		req.Kind, req.Version, a.home.decision = engine.RequestDecide, a.version, requested
 		req.Participants = slices.Grow(req.Participants, len(a.participants))
 		for i := range a.participants {
 			if p := &a.participants[i]; a.sharesHomeLog(&a.nodes[p.node]) {

@@ -94,7 +94,7 @@ func (a *Attempt) nodeRequest(i int) Action {
 		if n.holds == holdsPrepared {
 			return a.commitMessage(i)
 		}
-		req.Kind = engine.RequestCommit
+		req.Kind, req.Version = engine.RequestCommit, a.version
 	}
 	return n.action(SendRequest, req)
 }
@@ -102,7 +102,7 @@ func (a *Attempt) nodeRequest(i int) Action {
 // commitMessage returns the first Commit for the prepared shards of node i, which is sent on behalf of the home.
 func (a *Attempt) commitMessage(i int) Action {
 	a.message = txn.Message{
-		Kind: txn.Commit, Home: txn.ShardEpoch{Shard: a.id.Home, Epoch: a.id.Epoch}, Txn: a.id,
+		Kind: txn.Commit, Home: txn.ShardEpoch{Shard: a.id.Home, Epoch: a.id.Epoch}, Txn: a.id, Version: a.version,
 		Saga: uint64(a.cfg.Saga), Shards: a.appendShardsOn(a.message.Shards[:0], i),
 	}
 	return Action{Kind: SendMessage, Message: &a.message}

@@ -65,6 +65,13 @@ func (a *Attempt) Enlist(shard int) topology.MemberNumber {
 	return n.member
 }
 
+// EnlistPrimary is like Enlist for a round of node steps, which does not make the shard a participant.
+func (a *Attempt) EnlistPrimary(shard int) topology.MemberNumber {
+	i := a.addPrimaryOf(shard)
+	a.nodes[i].state = nodeEnlisted
+	return a.nodes[i].member
+}
+
 // addPrimaryOf adds a shard's primary to the nodes if necessary, and returns its index.
 func (a *Attempt) addPrimaryOf(shard int) int {
 	for i := range a.nodes {
@@ -137,13 +144,22 @@ func (a *Attempt) Work(shard int) *engine.Work {
 	return w
 }
 
+// NodeWork is like Work for a round that consists of node steps.
+func (a *Attempt) NodeWork() *engine.Work {
+	if len(a.request.Work) == 0 {
+		a.request.Work = append(a.request.Work, engine.Work{Shard: engine.WholeNode})
+	}
+	return &a.request.Work[0]
+}
+
 // indexReplies records where each shard's replies will be in the response to the round that has just been sent.
 func (a *Attempt) indexReplies() {
 	count := 0
 	for i := range a.request.Work {
-		w := &a.request.Work[i]
-		a.participant(w.Shard).firstReply = int32(count)
-		count += len(w.Steps)
+		if w := &a.request.Work[i]; w.Shard != engine.WholeNode {
+			a.participant(w.Shard).firstReply = int32(count)
+			count += len(w.Steps)
+		}
 	}
 }
 
@@ -173,7 +189,16 @@ func (a *Attempt) ReleaseReplies() {
 // valid until the next round starts.
 func (a *Attempt) Reply(shard, index int) []byte {
 	p := a.participant(shard)
-	n, i, from := &a.nodes[p.node], int(p.firstReply)+index, 0
+	return a.nodes[p.node].reply(int(p.firstReply) + index)
+}
+
+// NodeReply is like Reply for a node step on the primary of a shard.
+func (a *Attempt) NodeReply(shard, index int) []byte {
+	return a.nodes[a.addPrimaryOf(shard)].reply(index)
+}
+
+func (n *node) reply(i int) []byte {
+	from := 0
 	if i > 0 {
 		from = n.ends[i-1]
 	}

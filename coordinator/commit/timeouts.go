@@ -24,7 +24,8 @@ const (
 // participant's node restarts or is failed over, or it gives up on a silent coordinator. In each case more than
 // confirmAfterMillis pass before the keys can be written, so only a slower attempt has to confirm its locks.
 func (a *Attempt) mustConfirmLocks() bool {
-	return !a.writes && len(a.nodes) > 1 && a.cfg.Env.Elapsed()-a.began >= confirmAfterMillis
+	return !a.writes && len(a.nodes) > 1 && len(a.participants) > 0 &&
+		a.cfg.Env.Elapsed()-a.began >= confirmAfterMillis
 }
 
 // Tick keeps the transaction pending, follows up on unanswered requests, and gives up on silent nodes. It must be

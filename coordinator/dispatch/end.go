@@ -20,7 +20,10 @@ type Release struct {
 // Task returns the task for branch i, which is valid until the next call. now is in Unix milliseconds.
 func (r *Release) Task(i int, now int64) *engine.Task {
 	t := &r.owner.round.task
-	*t = engine.Task{Kind: r.Kind, Saga: r.Saga, Attempt: r.Attempt, Now: now, Time: r.time, Work: r.Branches[i]}
+	*t = engine.Task{
+		Kind: r.Kind, Saga: r.Saga, Attempt: r.Attempt, Now: now, Time: r.time, Version: r.owner.version,
+		Work: r.Branches[i],
+	}
 	return t
 }
 
@@ -47,7 +50,7 @@ func (t *Table) end(a *attempt, kind engine.TaskKind) *Release {
 func (t *Table) commit(req *engine.SagaRequest) *Release {
 	release := t.end(t.find(req.Saga, req.Attempt), engine.TaskCommit)
 	if release != nil {
-		release.time, release.OnCommit = req.Time, req.OnCommit
+		release.time, release.OnCommit, release.owner.version = req.Time, req.OnCommit, req.Version
 	}
 	return release
 }
@@ -60,10 +63,23 @@ func (t *Table) Released(r *Release) {
 }
 
 // Committed forgets the attempt whose prepared branches have been given the Commit m.
-func (t *Table) Committed(m *txn.Message) {
+func (t *Table) Committed(m *txn.Message) (action Action) {
 	if a := t.attempts[engine.SagaID(m.Saga)]; a != nil && a.txn == m.Txn && a.state == idle {
+		action.Notices = a.endNodeSteps()
 		delete(t.attempts, a.saga)
 		t.recycle(a)
+	}
+	return action
+}
+
+// endNodeSteps returns the task that frees what the attempt's node steps hold, if it has run any. An attempt that ends
+// without a Release needs it, because engine.WholeNode is not a participant.
+func (a *attempt) endNodeSteps() []engine.Task {
+	if !a.round.ranNodeSteps {
+		return nil
+	}
+	return []engine.Task{
+		{Kind: engine.TaskAbort, Saga: a.saga, Attempt: a.number, Work: engine.Work{Shard: engine.WholeNode}},
 	}
 }
 
@@ -78,23 +94,24 @@ type Abort struct {
 
 // abort handles a RequestAbort. It returns nil if the coordinator has to ask again.
 func (t *Table) abort(req *engine.SagaRequest) *Abort {
+	tasks := make([]engine.Task, 0, len(req.Participants))
 	if a := t.find(req.Saga, req.Attempt); a != nil {
 		if a.isDispatching() { // D2
 			a.state = cancelled
 			return nil
 		}
+		tasks = append(tasks, a.endNodeSteps()...)
 		delete(t.attempts, a.saga)
 	}
 	kind := engine.TaskAbort
 	if req.WillRetry {
 		kind = engine.TaskRetry
 	}
-	tasks := make([]engine.Task, len(req.Participants))
-	for i, p := range req.Participants {
-		tasks[i] = engine.Task{
+	for _, p := range req.Participants {
+		tasks = append(tasks, engine.Task{
 			Kind: kind, Saga: req.Saga, Attempt: req.Attempt, Txn: req.Txn, Now: req.Now,
 			Work: engine.Work{Shard: p.Shard},
-		}
+		})
 	}
 	return &Abort{Tasks: tasks, unfinished: len(tasks), response: newResponse(req, engine.ResponseAborted)}
 }

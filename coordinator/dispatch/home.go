@@ -8,7 +8,7 @@ import (
 func homeTask(req *engine.SagaRequest, kind engine.TaskKind) *engine.Task {
 	return &engine.Task{
 		Kind: kind, Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Timeouts: req.Timeouts,
-		Txn: req.Txn, Participants: req.Participants, Work: engine.Work{Shard: req.Txn.Home},
+		Txn: req.Txn, Version: req.Version, Participants: req.Participants, Work: engine.Work{Shard: req.Txn.Home},
 	}
 }
 
@@ -20,7 +20,7 @@ func (t *Table) decide(req *engine.SagaRequest) Action {
 		if a == nil || a.state != idle {
 			return Action{Response: newResponse(req, engine.ResponseHomeRefused)}
 		}
-		a.state = deciding
+		a.state, a.version = deciding, req.Version
 	}
 	return Action{Home: homeTask(req, engine.TaskDecide)}
 }

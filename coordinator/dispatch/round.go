@@ -19,6 +19,8 @@ type Round struct {
 	request  *engine.SagaRequest // nil unless the caller owns the Round
 	task     engine.Task         // the task that is being dispatched
 	branches []engine.Work       // the shards on which this or an earlier round has started a branch, and their epochs
+	// ranNodeSteps is set if branches includes engine.WholeNode.
+	ranNodeSteps bool
 
 	voters       txn.ShardSet     // see engine.Task.Voters
 	participants []txn.ShardEpoch // scratch
@@ -73,6 +75,7 @@ func (r *Round) Task(i int) *engine.Task {
 	first := r.number == 1 || !slices.ContainsFunc(r.branches, func(b engine.Work) bool { return b.Shard == w.Shard })
 	if first {
 		r.branches = append(r.branches, engine.Work{Shard: w.Shard, Epoch: w.Epoch})
+		r.ranNodeSteps = r.ranNodeSteps || w.Shard == engine.WholeNode
 	}
 	r.task = engine.Task{
 		Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Time: req.Time,
@@ -103,6 +106,7 @@ func (r *Round) addResult(t *engine.Task) {
 		r.limitError = t.LimitError
 	}
 	r.response.Timing.Merge(t.Timing)
+	r.response.Version = r.response.Version.Max(t.Version)
 	r.response.Wrote = r.response.Wrote || t.Wrote
 	if t.Result != engine.Ran && r.result != engine.Failed {
 		r.result = t.Result

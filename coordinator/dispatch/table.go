@@ -34,10 +34,11 @@ type Action struct {
 
 // attempt is this node's part in one attempt of a saga.
 type attempt struct {
-	saga   engine.SagaID
-	number uint64
-	state  state
-	txn    txn.ID // set once the shards have been asked to vote
+	saga    engine.SagaID
+	number  uint64
+	state   state
+	txn     txn.ID      // set once the shards have been asked to vote
+	version txn.Version // set once the home has been asked to decide, or the node to commit
 
 	round   Round          // the latest round
 	delayed []*engine.Task // the tasks of that round that have finished after waiting

@@ -86,6 +86,9 @@ func (e *Env) StartSlot(call *Call) (start uint16, ok bool) {
 	return startSlot(call.Args)
 }
 
+// ReadsSnapshot returns Command.ReadsSnapshot.
+func (e *Env) ReadsSnapshot(cmd *command.Info) bool { return e.registry.commands[cmd.ID].ReadsSnapshot }
+
 // mayUseAnyShard reports whether the call may discover keys on any shard.
 func (f *footprint) mayUseAnyShard(call *Call) bool {
 	usesAnyShard := func(cmd *command.Info, args [][]byte) bool {
@@ -116,6 +119,9 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 		return
 	}
 	if cmd.Route == command.RouteBroadcast || cmd.Route == command.RouteCatalog {
+		if cmd == call.Cmd && f.env.ReadsSnapshot(cmd) {
+			return
+		}
 		for i := range f.slots.Shards() {
 			if call.includesShard(cmd, i) {
 				f.wholeShards.Add(i)

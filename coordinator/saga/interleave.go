@@ -27,7 +27,7 @@ func (e *Env) CanInterleave(call *Call) (ok, readOnly bool) {
 	c := &e.registry.commands[call.Cmd.ID]
 	if len(call.Queue) > 0 || call.Resumed != nil || call.hasClientState() || c.Run == nil ||
 		e.isDynamic(call.Cmd, call.Args) ||
-		call.Cmd.Route != command.RouteSaga && c.StartSlot == nil ||
+		call.Cmd.Route != command.RouteSaga && c.StartSlot == nil && !c.ReadsSnapshot ||
 		call.Cmd.Flags&(command.Internal|command.Blocking) != 0 {
 		return false, false
 	}
@@ -85,7 +85,7 @@ func (b *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 		if entry.run == nil {
 			entry.run = &run{}
 		}
-		if entry.duplicateOf = findDuplicate(b.Calls[:i], call); entry.duplicateOf >= 0 {
+		if entry.duplicateOf = t.env.findDuplicate(b.Calls[:i], call); entry.duplicateOf >= 0 {
 			entry.done = true
 			continue
 		}
@@ -95,9 +95,10 @@ func (b *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 	}
 }
 
-// findDuplicate returns the index of a read-only call that is identical to call, or -1 if it finds none.
-func findDuplicate(calls []Call, call *Call) int {
-	if call.Cmd.Flags&command.ReadOnly == 0 {
+// findDuplicate returns the index of a read-only call that is identical to call, or -1 if it finds none. A
+// search has no duplicates, because its reply depends on the permissions of its user.
+func (e *Env) findDuplicate(calls []Call, call *Call) int {
+	if call.Cmd.Flags&command.ReadOnly == 0 || e.ReadsSnapshot(call.Cmd) {
 		return -1
 	}
 	for i := range calls[:min(len(calls), maxDuplicateSearch)] {

@@ -3,6 +3,7 @@ package saga
 import (
 	"runtime"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -71,6 +72,37 @@ func (m Mode) Scripted() bool { return m.t.scripted }
 func (m Mode) RestartIfOnEventLoop() {
 	if m.t.exec.mustNotBlock() {
 		panic(escalate{})
+	}
+}
+
+// RestartIfOverdue is like RestartIfOnEventLoop for a program that has used up its time slice.
+func (m Mode) RestartIfOverdue() {
+	if m.t.isOverdue() {
+		panic(escalate{})
+	}
+}
+
+// RestartIfInline gives the program a coordinator. If it has none, RestartIfInline does not return.
+func (m Mode) RestartIfInline() {
+	if !m.Coordinated() {
+		panic(escalate{})
+	}
+}
+
+// Topology returns the topology with which a coordinator routes the steps, or the latest one if the call is inline.
+func (m Mode) Topology() *topology.Topology {
+	if r, ok := m.t.exec.(*run); ok {
+		return r.topo
+	}
+	return m.t.env.Topology.Load()
+}
+
+// DependOnLog makes the reply wait until the node's whole log is committed. A program must call it after it has read
+// data without steps. The reply of a coordinator always waits for that.
+func (m Mode) DependOnLog() {
+	if r, ok := m.t.exec.(*Runner); ok {
+		out := m.t.Call.Out
+		out.WaitForPosition = max(out.WaitForPosition, r.logEnd())
 	}
 }
 

@@ -95,6 +95,11 @@ func (c *Coordinator) enlist(steps []Step, dest *reply.Writer) bool {
 	for i := range steps {
 		s := &steps[i]
 		shard := s.Shard
+		if s.OnNode {
+			primary := c.attempt.EnlistPrimary(shard)
+			r.locations = append(r.locations, stepLocation{primary: primary, shard: int32(shard)})
+			continue
+		}
 		if s.Key > 0 && s.Each == nil {
 			shard = c.shardOf(s.Args[s.Key])
 		}
@@ -123,12 +128,19 @@ func (c *Coordinator) fillRound(req *engine.SagaRequest, to topology.MemberNumbe
 	}
 	for i := range r.locations {
 		if loc := &r.locations[i]; loc.primary == to {
-			w := c.attempt.Work(int(loc.shard))
+			w := c.workFor(&r.steps[i], loc)
 			loc.index = int32(len(w.Steps))
 			w.Steps = append(w.Steps, c.stepFor(&r.steps[i], r.firstSequence+uint64(i)))
 		}
 	}
 	c.lockKnown(to)
+}
+
+func (c *Coordinator) workFor(s *Step, loc *stepLocation) *engine.Work {
+	if s.OnNode {
+		return c.attempt.NodeWork()
+	}
+	return c.attempt.Work(int(loc.shard))
 }
 
 func (c *Coordinator) stepFor(s *Step, sequence uint64) engine.SagaStep {
@@ -192,7 +204,11 @@ func (c *Coordinator) deliverReplies() (complete bool) {
 	for i, loc := range r.locations {
 		s := &r.steps[i]
 		s.from = len(w.Buf)
-		w.Raw(c.attempt.Reply(int(loc.shard), int(loc.index)))
+		if s.OnNode {
+			w.Raw(c.attempt.NodeReply(int(loc.shard), int(loc.index)))
+		} else {
+			w.Raw(c.attempt.Reply(int(loc.shard), int(loc.index)))
+		}
 		s.to = len(w.Buf)
 	}
 	w.Errs += errs

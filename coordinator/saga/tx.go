@@ -46,6 +46,9 @@ type Command struct {
 	// It returns the first slot, or false if the arguments are invalid. Within a transaction or script, the command
 	// still locks all shards.
 	StartSlot func(args [][]byte) (in uint16, ok bool)
+	// ReadsSnapshot is set for a read-only all-shard command that uses node steps instead of locks; see Step.OnNode.
+	// Within a transaction, the command still locks all shards.
+	ReadsSnapshot bool
 	// LoopSafe means that a Dynamic program escalates before it would block an event loop for long.
 	LoopSafe bool
 	// Workspace means that the program is a script and may run in a workspace.
@@ -79,6 +82,10 @@ type Step struct {
 	Position uint64
 	// ReplyUnused means that the program ignores the reply unless it is an error, so the step may be postponed.
 	ReplyUnused bool
+	// OnNode makes the step a node step, which runs on the primary of Shard but involves no shard; see package
+	// nodestep. Node steps need a coordinator, and a round must not mix them with other steps or be the first to take
+	// locks.
+	OnNode bool
 	// Reply is the step's reply in RESP2. It is valid until the program ends.
 	Reply []byte
 

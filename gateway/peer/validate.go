@@ -40,6 +40,7 @@ func (n *Network) checkSagaRequest(req *engine.SagaRequest) (err error) {
 	topo := n.Shards.Topology.Load()
 	for i := range req.Work {
 		switch w := &req.Work[i]; {
+		case w.Shard == engine.WholeNode: // Package nodestep checks these steps.
 		case w.Shard >= topology.MaxShards || !n.runsOnShards(w.Steps):
 			return errFrame
 		case w.Shard < topo.Shards() && keysInShard(w, topo.Slots):

@@ -153,7 +153,7 @@ func (sizer *dbSizer) Unknown(uint64, []byte, *peer.Fence) { sizer.onResponse() 
 // isKeyspaceRead reports whether the command is a keyless read, such as DBSIZE or SCAN, that may be in flight together
 // with others of its kind.
 func (rt *Router) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
-	if rt.isClusterDBSize(cmd) {
+	if rt.isClusterDBSize(cmd) || rt.env.ReadsSnapshot(cmd) {
 		return true
 	}
 	_, hasStartSlot := rt.env.StartSlot(&saga.Call{Cmd: cmd, Args: args})

@@ -46,6 +46,9 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 	if start, ok := env.StartSlot(call); ok { // SCAN is likely to read only the keys at its cursor.
 		a.slot, a.path = start, pathTo(topo, start)
 	}
+	if topo.Hub != 0 && env.ReadsSnapshot(call.Cmd) { // The hub needs no other node for it.
+		a.path = pathTo(topo, a.slot)
+	}
 	for i := 0; i < len(a.keys) && a.path != unordered; i++ {
 		a.slot = slot.In(topo.Slots, a.keys[i])
 		to := pathTo(topo, a.slot)

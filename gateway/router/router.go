@@ -92,7 +92,7 @@ type Router struct {
 	oldestResendable uint64
 
 	// These fields cover all commands since the client last had none in flight.
-	keyspaceReads int  // how many of them were DBSIZE or SCAN
+	keyspaceReads int  // how many of them were DBSIZE, SCAN or searches
 	sagaBytes     int  // total size of the replies of sagas
 	mayWithdraw   bool // see MayWithdraw
 	wait          delegatedWait

@@ -54,6 +54,7 @@ func (e *Engine) Open(epoch uint64) {
 	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
 	e.samples.count = 0
 	e.stamps.Reset(e.KS.Now())
+	e.updateAvailability()
 }
 
 // Seal starts sealing the shard for a move. It holds back new commands and sagas, and wounds the running sagas, so that
@@ -77,6 +78,7 @@ func (s Sealer) Seal(e *Engine) {
 		return
 	}
 	e.assignment.sealing = true
+	e.updateAvailability()
 	e.branches.locks.Acquire(locks.Key{All: true}, sealOwner)
 	e.branches.woundForSeal()
 }
@@ -96,6 +98,7 @@ func (s Sealer) Unseal(e *Engine) {
 	if e.assignment.sealers &^= s; e.assignment.sealing && e.assignment.sealers == 0 {
 		e.assignment.sealing = false
 		e.applyKeyPatterns()
+		e.updateAvailability()
 		e.branches.locks.Release(sealOwner)
 		e.runUnblocked()
 	}
@@ -120,6 +123,7 @@ func (e *Engine) stopServing() {
 	e.counters.retire(e.KS)
 	e.breakFeed()
 	e.branches.dropAll(e.KS)
+	e.updateAvailability()
 	e.blocked.clear()
 	e.watches.clear()
 	e.tracking.invalidateAll() // the new primary does not know which clients have cached the keys

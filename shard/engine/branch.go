@@ -17,8 +17,9 @@ import (
 // exists until the saga commits or aborts.
 type branch struct {
 	saga    SagaID
-	attempt uint64 // 0 if grantKey created the branch and it has had no task yet
-	txn     txn.ID // set once the branch has voted yes
+	attempt uint64      // 0 if grantKey created the branch and it has had no task yet
+	txn     txn.ID      // set once the branch has voted yes
+	version txn.Version // set when the branch is told to commit
 	// prepared is set if the vote is in the shard's prepared table. From then on only the home, or an abort from the
 	// coordinator, can end the branch. A branch that shares the home's log votes without preparing.
 	prepared     bool
@@ -105,6 +106,7 @@ func (e *Engine) handleBranchTask(t *Task) {
 		e.withdrawOffer(b)
 	case !b.prepared:
 		e.clock.follow(e.KS, t.Time, t.Now) // The keys' stamps must not precede the call's time.
+		b.version = t.Version
 		e.endBranch(b, t.Kind)
 	case t.Txn == b.txn && !e.abortPrepared(b): // Only an abort names the transaction.
 		result = InDoubt
@@ -306,11 +308,12 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		e.expireSharedKeys(t)
 	}
 	result, ready, firstByte, firstEnd := Failed, len(e.blocked.ready), len(t.Out), len(t.Ends)
-	e.outbox.beginSaga()
+	e.outbox.beginSaga(b)
 	e.branches.running, b.waitingTask = b, nil
 	defer func() {
 		e.branches.running = nil
 		t.Timing.Merge(e.endTiming(b))
+		t.Version = e.Version()
 		e.KS.Thaw()
 		b.ready = append(b.ready, e.blocked.ready[ready:]...)
 		e.blocked.ready = e.blocked.ready[:ready]
@@ -464,9 +467,11 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 			e.commitRoles().participant.AddDone(b.txn)
 		}
 		e.outbox.commitBranch(b)
+		e.indexBranch(b, true)
 		e.blocked.ready = append(e.blocked.ready, b.ready...)
 	} else {
 		e.outbox.rollbackBranch(e.KS, b)
+		e.indexBranch(b, false)
 		for i := range b.waiters {
 			e.RemoveWaiter(&b.waiters[i].key, b.waiters[i].waiter)
 		}

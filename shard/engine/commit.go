@@ -32,7 +32,7 @@ func (e *Engine) commitRoles() *commitRoles {
 	if e.branches.roles == nil {
 		self := txn.ShardEpoch{Shard: e.branches.shard, Epoch: e.assignment.epoch}
 		e.branches.roles = &commitRoles{
-			home:        txn.NewHome(self, e.KS.Txns, e.branches.coordinators),
+			home:        txn.NewHome(self, e.KS.Txns, e.branches.coordinators, e.Version().Era),
 			participant: txn.NewParticipant(self, e.KS.Txns, e.branches.coordinators),
 		}
 	}
@@ -53,7 +53,8 @@ func (e *Engine) handleHomeTask(t *Task) {
 	case t.Kind == TaskCancel:
 		roles.home.Cancel(t.Txn)
 	case t.Kind == TaskDecide && !e.sealHeld():
-		if ok = roles.home.Decide(t.Txn, t.Participants, &roles.actions); ok && e.outbox.log != nil {
+		ok = roles.home.Decide(t.Txn, t.Version, t.Participants, &roles.actions)
+		if ok && e.outbox.log != nil {
 			e.outbox.log.LogDecision(changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}, roles.actions.Log)
 		}
 		roles.actions.Reset()
@@ -122,6 +123,7 @@ func (e *Engine) perform(roles *commitRoles) {
 		switch update.State {
 		case txn.Committed:
 			e.keyCounts.markDirty()
+			b.version = update.Version
 			e.commitPrepared(b, position)
 		case txn.Aborted:
 			e.keyCounts.markDirty()
@@ -140,6 +142,7 @@ func (e *Engine) perform(roles *commitRoles) {
 // endSteps undoes outbox.beginSaga after a task's steps, and returns the task's result. If the steps have run and the
 // task asks for a vote, the branch becomes part of the transaction t.Txn, or the result is Rejected.
 func (e *Engine) endSteps(b *branch, t *Task, result TaskResult) TaskResult {
+	e.KS.Writer = 0
 	switch {
 	case result != Ran || t.Txn.IsZero():
 		e.outbox.endSaga(b)
@@ -200,6 +203,9 @@ func (e *Engine) abortPrepared(b *branch) (aborted bool) {
 // tasks of other sagas finish with InDoubt.
 func (e *Engine) setInDoubt(b *branch, inDoubt bool) {
 	b.inDoubt = inDoubt
+	if e.KS.Indexed {
+		e.KS.IndexSource.SetInDoubt(uint64(b.saga), inDoubt)
+	}
 	if !inDoubt {
 		e.branches.inDoubt--
 		return
@@ -261,7 +267,7 @@ func (e *Engine) applyPrepared(b *branch, changes []byte) (err error) {
 // changeUnlogged calls change, which makes or undoes the changes of a prepared branch. They are not logged, because the
 // prepared table already has them.
 func (e *Engine) changeUnlogged(b *branch, change func()) {
-	e.outbox.beginSaga()
+	e.outbox.beginSaga(b)
 	change()
 	e.outbox.endSaga(b)
 	if e.outbox.log != nil {

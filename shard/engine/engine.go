@@ -105,6 +105,10 @@ type Options struct {
 	Memory *Memory // the node's memory accounting; optional
 	// Counters receives the shard's counts when the shard is closed. It may be nil.
 	Counters *NodeCounters
+	// Indexer and Versions belong to the node's search indexes, which know the shard by its Number. They may be nil.
+	Indexer  keyspace.Indexer
+	Versions *VersionCounter
+	Number   int
 }
 
 // New returns an empty shard.
@@ -123,7 +127,7 @@ func New(opts Options) *Engine {
 		memory:     memoryAccount{node: opts.Memory},
 		counters:   shardCounters{node: opts.Counters, resets: opts.Counters.Report().Resets},
 	}
-	e.KS.Events = e
+	e.KS.Events, e.branches.shard = e, opts.Number
 	e.outbox.attach(e.KS)
 	e.memory.chargeBacklog(e.KS)
 	if opts.Config != nil {
@@ -141,6 +145,7 @@ func (e *Engine) SetConfig(cfg *Config) {
 	e.KS.SetAccessPolicy(cfg.AccessPolicy)
 	e.lookupNotifier = e.newLookupNotifier()
 	e.tracking.trim(cfg.TrackedKeys)
+	e.updateAvailability()
 }
 
 // Request is one command to be executed on a shard.
@@ -521,6 +526,7 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	e.resendNotifications(now)
 	e.tracking.updateObserver(e.KS)
 	hasMore = e.transfers.collectRetired() || hasMore
+	hasMore = e.KS.Indexed && e.KS.IndexSource.Backfill() || hasMore
 	e.tickSampling(now)
 	e.forgetLastCommand()
 	e.publishStats()

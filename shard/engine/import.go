@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Errors returned by imports. An import can continue after ErrGap or ErrOtherMove, but not after any other error.
@@ -104,7 +105,11 @@ func (e *Engine) importNext(imp *importState, chunk []byte) error {
 		if e.outbox.log != nil {
 			e.outbox.log.LogMoveData(imp.move, int64(now), body)
 		}
-		return imp.data.Apply(body)
+		err := imp.data.Apply(body)
+		if err == nil && imp.ks.Indexed {
+			imp.ks.IndexSource.Commit(0, txn.Version{})
+		}
+		return err
 	case chunkEnd:
 		if err := imp.finish(body); err != nil || e.outbox.log == nil {
 			return err
@@ -126,6 +131,9 @@ func (e *Engine) importParams(imp *importState, body []byte) error {
 	imp.ks = e.KS.NewReplacementFor(first, count, binary.LittleEndian.Uint64(body[4:]))
 	imp.data = keyspace.NewImport(imp.ks, imp.makers)
 	e.memory.chargeBacklog(imp.ks)
+	if e.outbox.indexer != nil {
+		e.outbox.indexer.Attach(imp.ks)
+	}
 	if e.outbox.log != nil {
 		e.outbox.log.LogMoveStarted(imp.move, imp.ks)
 	}

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"cmp"
+
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
@@ -19,9 +21,12 @@ type Shadow interface {
 // Events is a list of keyspace events that have not been published yet.
 type Events []Event
 
-// outbox delivers a shard's changes to their consumers: the node's log, the feed for downstream servers, and the
-// subscribers to keyspace events. It holds events back until their changes are in the log.
+// outbox delivers a shard's changes to their consumers: the node's log, its search indexes, the feed for downstream
+// servers, and the subscribers to keyspace events. It holds events back until their changes are in the log.
 type outbox struct {
+	ks          *keyspace.Keyspace
+	indexer     keyspace.Indexer // may be nil
+	versions    *VersionCounter
 	log         *changelog.Shard // nil if the node has no log or the log is disabled
 	disabledLog *changelog.Shard // becomes log when Engine.EnableLog is called
 	feed        *feed.Shard      // nil if there are no downstream servers
@@ -32,6 +37,7 @@ type outbox struct {
 
 func newOutbox(opts *Options) outbox {
 	o := outbox{effects: opts.Effects, shadow: opts.Shadow, log: opts.Changelog}
+	o.indexer, o.versions = opts.Indexer, cmp.Or(opts.Versions, &VersionCounter{})
 	if o.log != nil && o.log.Log().Disabled() {
 		o.log, o.disabledLog = nil, o.log
 	}
@@ -40,6 +46,10 @@ func newOutbox(opts *Options) outbox {
 
 // attach starts recording the changes of ks.
 func (o *outbox) attach(ks *keyspace.Keyspace) {
+	o.ks = ks
+	if o.indexer != nil {
+		o.indexer.Attach(ks)
+	}
 	if o.shadow != nil {
 		o.shadow.Follow(ks)
 	}
@@ -50,7 +60,7 @@ func (o *outbox) attach(ks *keyspace.Keyspace) {
 
 // finishCommand logs the changes of a command that is not part of a saga, and makes its reply depend on them.
 func (o *outbox) finishCommand(out *reply.Writer) {
-	if o.log != nil || o.feed != nil || len(o.events) > 0 {
+	if o.log != nil || o.feed != nil || len(o.events) > 0 || o.ks.Indexed {
 		out.WaitForPosition = max(out.WaitForPosition, o.appendLog())
 	}
 }
@@ -61,6 +71,7 @@ func (o *outbox) appendLog() (position uint64) {
 	if o.log != nil {
 		position = o.log.AppendRecord()
 	}
+	o.indexChanges()
 	if o.feed != nil {
 		o.feed.Flush()
 	}
@@ -84,14 +95,17 @@ func (b *branch) logID() changelog.Saga {
 	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt}
 }
 
-// beginSaga attributes subsequent changes to the branch that will be passed to endSaga.
-func (o *outbox) beginSaga() {
+// beginSaga attributes subsequent changes to a branch, until endSaga is called.
+func (o *outbox) beginSaga(b *branch) {
 	if o.log != nil {
 		o.log.BeginSaga()
 	}
+	o.indexChanges()
+	o.ks.Writer = uint64(b.saga)
 }
 
 func (o *outbox) endSaga(b *branch) {
+	o.ks.Writer = 0
 	if o.log != nil {
 		o.log.EndSaga(&b.logged, b.logID())
 	}
@@ -114,8 +128,9 @@ func (o *outbox) commitBranch(b *branch) {
 
 // rollbackBranch undoes the changes of a message-based saga.
 func (o *outbox) rollbackBranch(ks *keyspace.Keyspace, b *branch) {
-	o.beginSaga()
+	o.beginSaga(b)
 	ks.Rollback(&b.journal)
+	ks.Writer = 0
 	if o.log != nil {
 		o.log.DiscardSagaChanges()
 		o.endSaga(b)

@@ -22,6 +22,7 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 	keyspace.ReportRepacked(old, ks)
 	e.transfers.discard(old)
 	e.transfers.origin = origin
+	e.updateAvailability()
 	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}

@@ -47,6 +47,8 @@ type SagaRequest struct {
 	// Txn identifies the attempt at its home; see package txn. In a RequestRun, it asks the shards to vote after their
 	// steps. In a RequestBegin, only Txn.Home is set.
 	Txn txn.ID
+	// Version, in a RequestDecide or a RequestCommit, is the latest version in the attempt's responses.
+	Version txn.Version
 	// Participants depends on Kind. In a RequestRun that asks for votes, it lists all shards of the saga. In a
 	// RequestDecide, it lists the shards that have prepared. In a RequestAbort, it lists those on the receiving node.
 	Participants []txn.ShardEpoch
@@ -96,6 +98,10 @@ const (
 	// RequestDecide commits the transaction. The response is ResponseDecided or ResponseHomeRefused.
 	RequestDecide
 )
+
+// WholeNode is the Shard of a Work whose steps run once for the node instead of on a shard. They take no locks. See
+// package nodestep.
+const WholeNode = topology.MaxShards
 
 // Work is the part of a SagaRequest that is addressed to one shard.
 type Work struct {
@@ -195,6 +201,8 @@ type SagaResponse struct {
 	Errs  uint64 // number of error replies in Out
 	// Timing is merged from the round's tasks.
 	Timing Timing
+	// Version is the node's version after the last of those tasks.
+	Version txn.Version
 
 	// Fields of ResponseKeyOffered: the key that was locked for a waiter, and its shard.
 	Shard int

@@ -16,7 +16,7 @@ func (e *Engine) stage(b *branch) {
 	b.stages = false
 	e.outbox.endSaga(b)
 	e.outbox.log.Stage(&b.logged, b.logID())
-	e.outbox.beginSaga()
+	e.outbox.beginSaga(b)
 }
 
 // unstage drops the staged changes of a branch whose outcome has been logged. That must happen before its locks are

@@ -21,6 +21,10 @@ type Task struct {
 	// Txn identifies the transaction. In a TaskRun it asks for a vote after the steps, and in a TaskAbort or TaskRetry
 	// it allows a prepared branch to be rolled back. TaskBegin sets it.
 	Txn txn.ID
+	// Version, in a TaskDecide or a TaskCommit, is that of the transaction. A TaskRun sets it to the node's version
+	// after
+	// its steps.
+	Version txn.Version
 	// Participants, in a TaskDecide, lists the shards that have prepared. Voters, in a TaskRun that prepares, holds all
 	// shards of the saga.
 	Participants []txn.ShardEpoch

@@ -22,6 +22,7 @@ type transfers struct {
 // discard queues a keyspace that is no longer needed, for collectRetired to free.
 func (t *transfers) discard(ks *keyspace.Keyspace) {
 	ks.Events = nil
+	ks.DetachIndexes()
 	for db := range keyspace.Databases {
 		ks.Flush(db)
 	}

@@ -212,6 +212,9 @@ func (ks *Keyspace) SetDefinitions(next *Definitions) {
 			o.DefinitionsChange(previous, next)
 		}
 	}
+	if ks.IndexSource != nil {
+		ks.IndexSource.WillDefine()
+	}
 	ks.definitions = next
 }
 

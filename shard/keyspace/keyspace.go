@@ -109,6 +109,8 @@ type Keyspace struct {
 	callTime int64  // see CallTime
 	journal  *Journal
 	observed bool // there is a journal or an observer
+	// Indexed is set by IndexSource while it observes the keyspace. Otherwise it has no writers and no backfill.
+	Indexed bool
 
 	// OnNewOrMiss, if not nil, is called with missed false for each key that is created, and with missed true for each
 	// miss that Find counts. It is set only while a command is running.
@@ -150,6 +152,9 @@ type Keyspace struct {
 	cachedObject   Object // the large value most recently reported; nil if its key may have changed
 	cachedKey      Key    // the key of cachedObject
 
+	// Writer is the ID of the saga whose branch is changing the keyspace. It is 0 for all other changes.
+	Writer uint64
+
 	// The data. PrefetchFields covers everything up to the first database, so rarely used fields belong after dbs.
 	garbage          []garbage    // deleted data that Collect has yet to free
 	dropped          []*flushedDB // slots that Narrow has dropped and Collect has yet to free
@@ -167,6 +172,8 @@ type Keyspace struct {
 	Txns *txn.Tables
 	// Backlog holds the shard's changes that are not in the backup archive yet. It also goes wherever the keys go.
 	Backlog *backlog.Backlog
+	// IndexSource is nil unless the keyspace has been attached to an Indexer.
+	IndexSource IndexSource
 
 	standbyPosition string       // see SetStandbyPosition
 	definitions     *Definitions // see SetDefinitions
@@ -197,6 +204,7 @@ func New(first, count int, seed uint64) *Keyspace {
 
 // Close frees the keyspace's memory.
 func (ks *Keyspace) Close() {
+	ks.DetachIndexes()
 	ks.Backlog.Close()
 	ks.Arena.Close()
 }

@@ -29,6 +29,9 @@ func (ks *Keyspace) Narrow(count int) {
 	// A split commits only while nothing is prepared, so data with a prepared transaction predates the seal and has
 	// lost writes. The transaction cannot be restored, because it may name dropped keys.
 	ks.Txns.DropPrepared()
+	if ks.Indexed {
+		ks.IndexSource.Narrowed()
+	}
 }
 
 // CloseScans closes the keyspace's running snapshot scans.

@@ -49,8 +49,9 @@ func (a *Actions) Reset() {
 
 // Update tells a shard what has become of a transaction that is prepared on it.
 type Update struct {
-	Saga  uint64 // see Prepared.Saga
-	State State
+	Saga    uint64 // see Prepared.Saga
+	State   State
+	Version Version // set if State is Committed
 }
 
 // State is what a participant knows about the outcome of a prepared transaction.

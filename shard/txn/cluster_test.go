@@ -53,7 +53,7 @@ func openPrimary(self ShardEpoch, catalog testCatalog, log []byte) *primary {
 		panic(err)
 	}
 	p := &primary{self: self, catalog: catalog, tables: tables, log: slices.Clone(log), applied: applied}
-	p.home, p.participant = NewHome(self, tables, &p.catalog), NewParticipant(self, tables, &p.catalog)
+	p.home, p.participant = NewHome(self, tables, &p.catalog, 1), NewParticipant(self, tables, &p.catalog)
 	return p
 }
 

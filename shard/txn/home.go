@@ -17,6 +17,9 @@ type Home struct {
 	self    ShardEpoch
 	tables  *Tables
 	catalog Catalog
+	// inherited is the version of the decisions of earlier epochs, whose own versions are lost. No search can tell the
+	// two apart, because a node that commits at this version refuses the searches of earlier eras.
+	inherited Version
 
 	lastSeq    uint64
 	pending    map[ID]silence   // the undecided transactions
@@ -34,6 +37,7 @@ type silence struct {
 
 // delivery tracks the participants that have yet to acknowledge a decision.
 type delivery struct {
+	version Version
 	unacked []ShardEpoch
 	ticks   int
 }
@@ -42,10 +46,14 @@ type delivery struct {
 const MaxTimeouts = 10
 
 // NewHome returns the Home of a shard that has just opened. It resumes the delivery of the decisions in tables.
-func NewHome(self ShardEpoch, tables *Tables, catalog Catalog) *Home {
-	h := &Home{self: self, tables: tables, catalog: catalog, pending: map[ID]silence{}, deliveries: map[ID]*delivery{}}
+// era must be at least that of the topology in which the shard has opened.
+func NewHome(self ShardEpoch, tables *Tables, catalog Catalog, era uint64) *Home {
+	h := &Home{
+		self: self, tables: tables, catalog: catalog, inherited: Version{Era: era},
+		pending: map[ID]silence{}, deliveries: map[ID]*delivery{},
+	}
 	for id, participants := range tables.committed {
-		h.deliveries[id] = &delivery{unacked: slices.Clone(participants), ticks: resendTicks - 1}
+		h.deliveries[id] = &delivery{version: h.inherited, unacked: slices.Clone(participants), ticks: resendTicks - 1}
 	}
 	return h
 }
@@ -82,23 +90,23 @@ func (h *Home) Cancel(id ID) { delete(h.pending, id) }
 // pending. prepared lists the participants that have logged a prepared entry, and must not be empty.
 //
 // Decide sends nothing. The coordinator sends the first Commit, so that it shares a packet with other messages.
-func (h *Home) Decide(id ID, prepared []ShardEpoch, out *Actions) bool {
+func (h *Home) Decide(id ID, version Version, prepared []ShardEpoch, out *Actions) bool {
 	if _, ok := h.pending[id]; !ok || !h.canPresumeAbort() {
 		return false
 	}
 	delete(h.pending, id)
-	h.commit(id, prepared, out)
+	h.commit(id, version, prepared, out)
 	return true
 }
 
-func (h *Home) commit(id ID, prepared []ShardEpoch, out *Actions) {
+func (h *Home) commit(id ID, version Version, prepared []ShardEpoch, out *Actions) {
 	// A transaction has one committed entry (transactions.md, invariant I6).
 	if _, decided := h.tables.committed[id]; invariants.Enabled && decided {
 		panic(fmt.Sprintf("txn: I6: transaction %v is decided twice", id))
 	}
 	both := slices.Concat(prepared, prepared) // one allocation for the two lists
 	h.tables.addDecision(id, both[:len(prepared):len(prepared)])
-	h.deliveries[id] = &delivery{unacked: both[len(prepared):]}
+	h.deliveries[id] = &delivery{version: version, unacked: both[len(prepared):]}
 	out.Log = appendDecision(out.Log, id, prepared)
 }
 
@@ -151,13 +159,17 @@ func (h *Home) AnswerAsk(ask *Message, out *Actions) {
 	if !h.canPresumeAbort() {
 		return
 	}
-	out.Send = append(out.Send, Message{
+	status := Message{
 		Kind: Status, Home: h.self, Shards: slices.Clone(ask.Shards), Relay: ask.Relay,
 		Progress: Progress{
 			Next:    ID{Home: h.self.Shard, Epoch: h.self.Epoch, Seq: h.lastSeq + 1},
 			Pending: sortedIDs(h.pending), Committed: sortedIDs(h.tables.committed),
 		},
-	})
+	}
+	for _, id := range status.Progress.Committed {
+		status.Versions = append(status.Versions, h.deliveries[id].version)
+	}
+	out.Send = append(out.Send, status)
 }
 
 // Idle reports whether the home has no transaction and no sweep for Tick to attend to.
@@ -186,7 +198,8 @@ func (h *Home) Tick(sealed bool, out *Actions) {
 		d := h.deliveries[id]
 		if d.ticks++; d.ticks%resendTicks == 0 && len(d.unacked) > 0 {
 			out.Send = append(out.Send, Message{
-				Kind: Commit, Home: h.self, Shards: slices.Clone(d.unacked), Txn: id, Relay: d.ticks >= relayTicks,
+				Kind: Commit, Home: h.self, Shards: slices.Clone(d.unacked), Txn: id, Version: d.version,
+				Relay: d.ticks >= relayTicks,
 			})
 		}
 	}

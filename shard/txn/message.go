@@ -18,9 +18,11 @@ type Message struct {
 
 	Txn ID // in a Commit or an Ack
 	// Saga, if not 0 in a Commit, lets the receiving node discard its record of the saga's requests at once.
-	Saga uint64
+	Saga    uint64
+	Version Version // in a Commit
 
-	Progress Progress // in a Status
+	Progress Progress  // in a Status
+	Versions []Version // in a Status, one for each ID in Progress.Committed
 
 	// LostBefore is the result of Catalog.LostBefore for the sender of a Sweep or a Report.
 	LostBefore uint64
@@ -94,9 +96,12 @@ func (m *Message) Append(dst []byte) []byte {
 	dst = appendList(appendShardEpoch(dst, m.Home), m.Shards, appendShardEpoch)
 	switch m.Kind {
 	case Commit, Ack:
-		dst = appendUint(appendID(dst, m.Txn), m.Saga)
+		dst = AppendVersion(appendUint(appendID(dst, m.Txn), m.Saga), m.Version)
 	case Status:
 		dst = m.Progress.append(dst)
+		for _, v := range m.Versions {
+			dst = AppendVersion(dst, v)
+		}
 	case Sweep, Report:
 		dst = appendList(appendUint(dst, m.LostBefore), m.Done, appendID)
 		dst = appendList(dst, m.Prepared, func(dst []byte, v Vote) []byte {
@@ -116,12 +121,16 @@ func (m *Message) Parse(b []byte, shards int) error {
 	}
 	switch m.Kind {
 	case Commit, Ack:
-		if m.Txn, m.Saga = r.id(), r.uint(); m.Txn.Home != m.Home.Shard {
+		m.Txn, m.Saga, m.Version = r.id(), r.uint(), r.version()
+		if m.Txn.Home != m.Home.Shard {
 			r.fail()
 		}
 	case Status:
 		if m.Progress = r.progress(); m.Progress.Next.Home != m.Home.Shard {
 			r.fail()
+		}
+		for range m.Progress.Committed {
+			m.Versions = append(m.Versions, r.version())
 		}
 	case Sweep, Report:
 		m.LostBefore, m.Done = r.uint(), r.ids()

@@ -58,12 +58,12 @@ func (p *Participant) Abort(id ID, out *Actions) bool {
 	if !p.Accepts(id) {
 		return false
 	}
-	p.resolve(id, Aborted, out)
+	p.resolve(id, Aborted, Version{}, out)
 	return true
 }
 
 // resolve applies or undoes a transaction, if it is prepared.
-func (p *Participant) resolve(id ID, outcome State, out *Actions) {
+func (p *Participant) resolve(id ID, outcome State, version Version, out *Actions) {
 	entry, ok := p.tables.deletePrepared(id)
 	if invariants.Enabled {
 		p.assertAgreement(id, outcome, ok) // transactions.md, invariant I9
@@ -77,7 +77,7 @@ func (p *Participant) resolve(id ID, outcome State, out *Actions) {
 		op = opApply
 	}
 	out.Log = appendID(append(out.Log, op), id)
-	out.Updates = append(out.Updates, Update{Saga: entry.saga, State: outcome})
+	out.Updates = append(out.Updates, Update{Saga: entry.saga, State: outcome, Version: version})
 }
 
 // maxUndone limits the number of transactions that assertAgreement remembers.
@@ -101,7 +101,7 @@ func (p *Participant) HandleCommit(m *Message, preparedEpoch uint64, out *Action
 	if LostSince(p.catalog, m.Home.Shard, m.Home.Epoch) || p.self.Epoch < preparedEpoch {
 		return false
 	}
-	p.resolve(m.Txn, Committed, out)
+	p.resolve(m.Txn, Committed, m.Version, out)
 	return true
 }
 
@@ -114,22 +114,22 @@ func (p *Participant) Step(m *Message, epoch uint64, out *Actions) {
 		})
 	case LostSince(p.catalog, m.Home.Shard, m.Home.Epoch):
 	case m.Kind == Status:
-		p.handleStatus(&m.Progress, out)
+		p.handleStatus(&m.Progress, m.Versions, out)
 	case m.Kind == Sweep:
 		p.report(m, out)
 	}
 }
 
-func (p *Participant) handleStatus(progress *Progress, out *Actions) {
+func (p *Participant) handleStatus(progress *Progress, versions []Version, out *Actions) {
 	home := progress.Next.Home
 	delete(p.silent, home)
 	for _, id := range p.tables.prepared.ids() {
-		switch {
+		switch i, committed := slices.BinarySearchFunc(progress.Committed, id, ID.Compare); {
 		case id.Home != home:
-		case contains(progress.Committed, id):
-			p.resolve(id, Committed, out)
+		case committed:
+			p.resolve(id, Committed, versions[i], out)
 		case progress.Finished(id): // A committed transaction cannot finish while it is prepared here (I7).
-			p.resolve(id, Aborted, out)
+			p.resolve(id, Aborted, Version{}, out)
 		}
 	}
 	if invariants.Enabled {

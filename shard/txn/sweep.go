@@ -77,7 +77,7 @@ func (h *Home) completeSweep(out *Actions) {
 	h.acked = h.acked[:0]
 	for _, id := range sortedIDs(preparedAt) {
 		if s.mustCommit(id, s.reports[preparedAt[id][0].Shard].prepared[id], contains(decided, id)) {
-			h.commit(id, preparedAt[id], out)
+			h.commit(id, h.inherited, preparedAt[id], out)
 		}
 	}
 	h.tables.setSwept(s.lostBefore)

@@ -151,7 +151,7 @@ func (c *testCluster) begin(a args) {
 func (c *testCluster) decide(a args) {
 	p := c.shards[a.id().Home]
 	c.perform(p, "", func(out *Actions) {
-		if !p.home.Decide(a.id(), c.withEpochs(a.numbers(1)), out) {
+		if !p.home.Decide(a.id(), Version{}, c.withEpochs(a.numbers(1)), out) {
 			c.printf("refused")
 			return
 		}

@@ -30,7 +30,9 @@ func AppendSagaRequest(dst []byte, req *engine.SagaRequest) []byte {
 		dst = appendBool(appendBool(append(dst, req.Proto, byte(req.Limits)), req.ReadOnly), req.DiscardReplies)
 		dst = appendWork(binary.AppendUvarint(dst, uint64(req.Time)), req)
 	case engine.RequestCommit:
-		dst = binary.AppendUvarint(dst, uint64(req.Time))
+		dst = txn.AppendVersion(binary.AppendUvarint(dst, uint64(req.Time)), req.Version)
+	case engine.RequestDecide:
+		dst = txn.AppendVersion(dst, req.Version)
 	case engine.RequestDecline:
 		dst = appendWork(dst, req)
 	case engine.RequestBegin:
@@ -46,6 +48,8 @@ func appendTxnID(dst []byte, id txn.ID) []byte {
 func (r *reader) txnID() txn.ID {
 	return txn.ID{Home: r.upTo(slot.Count - 1), Epoch: r.uint(), Seq: r.uint()}
 }
+
+func (r *reader) version() txn.Version { return txn.Version{Era: r.uint(), Count: r.uint()} }
 
 func appendWork(dst []byte, req *engine.SagaRequest) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(req.Work)))
@@ -168,7 +172,9 @@ func (p *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 	case engine.RequestRun:
 		p.parseRun(&in, table)
 	case engine.RequestCommit:
-		req.Time = in.time()
+		req.Time, req.Version = in.time(), in.version()
+	case engine.RequestDecide:
+		req.Version = in.version()
 	case engine.RequestDecline:
 		p.parseWork(&in, table)
 	case engine.RequestBegin:
@@ -235,7 +241,7 @@ func (p *SagaRequestParser) parseWork(in *reader, table *command.Table) {
 			in.step(&p.steps[len(p.steps)-1], table)
 		}
 		w.Steps = p.steps[from:len(p.steps):len(p.steps)]
-		if w.Epoch == 0 {
+		if w.Epoch == 0 && w.Shard != engine.WholeNode {
 			in.fail()
 		}
 	}

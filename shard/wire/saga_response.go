@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // AppendSagaResponse appends the encoding of resp to dst.
@@ -17,7 +18,7 @@ func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
 	case engine.ResponseRan:
 		dst = binary.AppendUvarint(dst, uint64(resp.Round))
 		dst = appendBool(dst, resp.Wrote)
-		dst = binary.AppendUvarint(dst, resp.Errs)
+		dst = txn.AppendVersion(binary.AppendUvarint(dst, resp.Errs), resp.Version)
 		dst = appendBytes(appendTiming(dst, resp.Timing), resp.Out)
 		dst = binary.AppendUvarint(dst, uint64(len(resp.Ends)))
 		for _, end := range resp.Ends {
@@ -87,7 +88,7 @@ func RefuseSagaResponse(prefix []byte) []byte {
 
 func (r *reader) ranResponse(resp *engine.SagaResponse) {
 	resp.Round, resp.Wrote, resp.Errs = uint32(r.upTo(1<<32-1)), r.byte() != 0, r.uint()
-	resp.Timing, resp.Out = r.timing(), r.bytes()
+	resp.Version, resp.Timing, resp.Out = r.version(), r.timing(), r.bytes()
 	resp.Ends = resize(resp.Ends, r.count(1))
 	last := 0
 	for i := range resp.Ends {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
@@ -27,6 +28,8 @@ type Memory struct {
 	Headroom func(firstSlot int, mayOverdraw bool) int64
 	// Node is charged with the memory of this node's replicas.
 	Node *engine.Memory
+	// Indexer indexes the documents of this node's replicas. It may be nil.
+	Indexer keyspace.Indexer
 }
 
 // accounts returns the accounts to charge for the replica's memory. The replica counts as data if the topology places
@@ -34,12 +37,15 @@ type Memory struct {
 // shards have been promoted.
 func (r *localReplica) accounts() replay.Accounts {
 	node, topo := r.mgr.opts.Memory.Node, r.mgr.opts.Topology.Load()
+	accounts := replay.Accounts{Ledger: &node.Ledger, Backlogs: &node.Backlogs, Indexer: r.mgr.opts.Memory.Indexer}
 	m := topo.Member(r.primary.Member)
 	if m == nil || m.IncarnationID != r.primary.IncarnationID || !topo.WantsReplicaOn(m.Number, topo.Self) ||
 		r.disconnectedAt.Load() != nil && !topo.HoldsShardOf(m.Number, topo.Self) {
-		return replay.Accounts{Ledger: &node.Ledger, Idle: true, Backlogs: &node.Backlogs}
+		accounts.Idle = true
+	} else {
+		accounts.Freeing = &node.FreeingReplicas
 	}
-	return replay.Accounts{Ledger: &node.Ledger, Freeing: &node.FreeingReplicas, Backlogs: &node.Backlogs}
+	return accounts
 }
 
 // updateAccounts applies topology changes to the accounts of the local replicas. The caller must hold mgr.mu.

@@ -147,8 +147,9 @@ func (d *Dispatcher) Deliver(m *txn.Message, now int64, acked []txn.ShardEpoch) 
 	if m.Saga != 0 {
 		s := d.stripe(engine.SagaID(m.Saga))
 		s.mu.Lock()
-		s.table.Committed(m)
+		action := s.table.Committed(m)
 		s.mu.Unlock()
+		s.perform(&action, now)
 	}
 	return acked
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/backlog"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/ledger"
 )
 
@@ -19,6 +20,8 @@ type Accounts struct {
 	Freeing *atomic.Int64
 	// Backlogs is charged with the shards' backlogs, each until its keyspace is closed.
 	Backlogs *backlog.Pool
+	// Indexer indexes the documents of the shards, each until its keyspace is closed.
+	Indexer keyspace.Indexer
 }
 
 // usage is what one Data is charged with.
@@ -35,6 +38,7 @@ type charges struct {
 	bytes, freeing int64 // sums over data
 	accounts       Accounts
 	closed         bool
+	indexer        atomic.Pointer[keyspace.Indexer] // that of accounts, which every change reads
 }
 
 // set replaces the charge for d. The zero usage withdraws it.
@@ -92,6 +96,7 @@ func (c *charges) moveTo(accounts Accounts, final bool) {
 	freeing := c.freeing
 	c.addFreeing(-freeing)
 	c.accounts, c.closed = accounts, final
+	c.indexer.Store(new(accounts.Indexer))
 	c.addFreeing(freeing)
 	for d := range c.data { // iteration order does not matter
 		c.post(d)
@@ -154,4 +159,12 @@ func (r *Replay) setInTransit(n int, d *Data, inTransit bool) {
 		d.inTransit = inTransit
 		d.charge(&r.workers.charges, 1)
 	}})
+}
+
+// attach makes the data a source of the node's search indexes, unless it already is one.
+func (d *Data) attach(c *charges) {
+	if indexer := c.indexer.Load(); !d.attached && indexer != nil && *indexer != nil {
+		(*indexer).Attach(d.KS)
+		d.attached = true
+	}
 }

@@ -282,7 +282,7 @@ const collectBatch = 2000
 
 // Collect frees one batch of deleted values per shard on the calling goroutine, and reports whether more remain.
 // Applying records also frees memory, but a shard may go a long time without receiving any records. Collect does
-// nothing while records are being applied.
+// nothing while records are being applied. It also continues the backfill of one search index.
 func (r *Replay) Collect() (hasMore bool) {
 	if r.closed || !r.workers.idle() {
 		return false
@@ -291,6 +291,10 @@ func (r *Replay) Collect() (hasMore bool) {
 		if d := s.data; d != nil {
 			d.KS.Collect(collectBatch)
 			d.KS.Trim()
+			if r.workers.err() == nil {
+				d.attach(&r.workers.charges)
+				hasMore = hasMore || d.KS.Indexed && d.KS.IndexSource.Backfill()
+			}
 			d.charge(&r.workers.charges, 1) // also covers data from PromotedData that has not changed since
 			hasMore = hasMore || d.KS.HasGarbage()
 		}

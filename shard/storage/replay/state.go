@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/ledger"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Shard is the replayed data of one shard.
@@ -43,6 +44,7 @@ type Data struct {
 	charged   usage          // written under charges.mu
 	account   ledger.Account // guarded by charges.mu
 	pooled    bool           // The backlog is charged to Accounts.Backlogs.
+	attached  bool           // The keyspace is attached to Accounts.Indexer.
 }
 
 // NewData returns a Data with an empty keyspace. first, slots and seed are as in keyspace.New.
@@ -56,7 +58,10 @@ func (d *Data) Apply(ops []byte) error {
 	err := d.importer.Apply(ops)
 	if err != nil && d.Lenient {
 		d.importer.Finish()
-		return nil
+		err = nil
+	}
+	if err == nil && d.KS.Indexed { // No search sees the changes before the shard opens here, so they need no version.
+		d.KS.IndexSource.Commit(0, txn.Version{})
 	}
 	return err
 }

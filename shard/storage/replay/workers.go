@@ -117,6 +117,7 @@ func (w *worker) apply(c *change) {
 		c.fn()
 	default:
 		c.target.KS.Advance(c.time)
+		c.target.attach(w.charges)
 		if b := c.target.KS.Backlog; c.toBacklog && b.On() {
 			b.Append(c.ops, nil)
 		}
