@@ -4,6 +4,8 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/coordinator/dispatch/dispatcher"
+	"github.com/troupedb/troupe/coordinator/nodestep"
+	"github.com/troupedb/troupe/coordinator/programs/ft"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -45,14 +47,27 @@ func New(env *saga.Env, rt Runtime) *Coordinators {
 		expected:  map[engine.SagaID][]*engine.SagaResponse{},
 		slowCalls: slowCalls{waiting: map[Driver][]*instance{}},
 	}
-	cs.dispatcher = dispatcher.New(dispatchHost{rt, cs})
+	cs.dispatcher = dispatcher.New(dispatchHost{rt, cs, &nodestep.Runner{
+		NewSession: func(a *nodestep.Attempt) nodestep.Session { return ft.NewSession(env, a) },
+		Timer:      &env.Shards.Timer, OnPanic: rt.OnPanic,
+	}})
 	return cs
 }
 
 // dispatchHost implements dispatcher.Host.
 type dispatchHost struct {
 	Runtime
-	coords *Coordinators
+	coords    *Coordinators
+	nodeSteps *nodestep.Runner
+}
+
+// Do implements dispatcher.Host.
+func (h dispatchHost) Do(t *engine.Task) {
+	if t.Shard == engine.WholeNode {
+		h.nodeSteps.Do(t)
+	} else {
+		h.Runtime.Do(t)
+	}
 }
 
 // Respond implements dispatcher.Host.

@@ -126,5 +126,6 @@ func topLevelSpecs(engines []engine.Command, programs []saga.Command, locals []*
 // Stop shuts down the actor system. It does not wait for the shards, which still handle the messages in their
 // mailboxes.
 func (n *Service) Stop() {
+	n.Shards.Search.Stop()
 	n.System.Shutdown()
 }

@@ -25,6 +25,8 @@ var allowedInfoDifferences = map[string]string{
 	"FT.CREATE":               "declares its arity and its categories",
 	"FT.DROPINDEX":            "declares its arity",
 	"FT._LIST":                "is not recorded yet",
+	"FT.SEARCH":               "is not recorded yet",
+	"FT.INFO":                 "is not recorded yet",
 	"bf.debug":                "declares its arity",
 	"cf.compact":              "is a write",
 	"cf.debug":                "declares its arity",

@@ -113,6 +113,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 			HasHeadroom: func(member topology.MemberNumber) bool { return !n.Server.Admission.PeerFull(member) },
 			Headroom:    n.memoryReporter.ReplicaHeadroom,
 			Node:        &env.Shards.Memory.Memory,
+			Indexer:     env.Shards.Search,
 		},
 	})
 	machineMemory := cmp.Or(n.Memory.ContainerLimit(), info.MachineBytes())

@@ -55,6 +55,7 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	}
 	tb.holdParents(prev, topo)
 	tb.Memory.Place(topo)
+	tb.Search.SetTopology(topo)
 	tb.Topology.Advance(topo)
 	if tb.opts.Log != nil {
 		tb.opts.Log.EnablePatches(keyspace.MinPatchBytes)

@@ -44,7 +44,9 @@ func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *eng
 			return err
 		}
 	}
-	tb.Topology.Reset(topology.SingleNode(slots))
+	topo := topology.SingleNode(slots)
+	tb.Search.SetTopology(topo)
+	tb.Topology.Reset(topo)
 	tb.ShouldPrefetch.Store(tb.opts.ColdKeys < 0)
 	return nil
 }
@@ -72,6 +74,7 @@ func (tb *Table) newEngine(first, count int, closed bool) *engine.Engine {
 		Handlers: tb.opts.Handlers, Makers: shard.Makers(), Shadow: tb.newShadow(),
 		Changelog: tb.opts.Log.Shard(index), Effects: tb.effects, Tracking: tb.Tracking,
 		Memory: &tb.Memory.Memory, Counters: tb.Counters,
+		Indexer: tb.Search, Versions: &tb.Search.Versions, Number: index,
 	})
 	tb.Keys.Register(index, e)
 	return e

@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/search"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -51,6 +52,7 @@ type Table struct {
 	Keys     *engine.KeyCounter   // counts the keys in the shards; nil before Open
 	Counters *engine.NodeCounters // accumulates the counters of the shards that this node has closed
 	Tracking *engine.Tracking     // see Observers
+	Search   *search.Node         // holds the indexes of the shards and of the node's replicas
 
 	opts    Options
 	effects engine.Effects
@@ -69,10 +71,14 @@ type Table struct {
 func New(opts Options) *Table {
 	opts.ColdKeys = cmp.Or(opts.ColdKeys, shard.PrefetchMinKeys)
 	handles := shard.NewList()
-	return &Table{
+	tb := &Table{
 		Topology: topology.NewStore(topology.SingleNode(&topology.Slots{})),
 		Memory:   shard.NewMemory(handles), Counters: &engine.NodeCounters{ID: opts.Seed}, opts: opts, handles: handles,
 	}
+	tb.Search = search.NewNode(search.Options{
+		System: opts.System, Shards: handles, Memory: &tb.Memory.Memory, Clock: opts.Clock,
+	})
+	return tb
 }
 
 // Len returns the number of shards in the latest topology.

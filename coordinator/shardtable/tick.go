@@ -49,6 +49,7 @@ func (tb *Table) Tick(now int64, budget time.Duration) {
 		}
 	}
 	tb.ShouldPrefetch.Store(keys >= int64(tb.opts.ColdKeys))
+	tb.Search.Tick()
 	data.Reclaim()
 }
 

@@ -11,6 +11,7 @@ var Commands = []engine.Command{
 	{Spec: &stampSpec, Run: stamp},
 	{Spec: &getSpec, Run: get},
 	{Spec: &patchSpec, Run: patch},
+	{Spec: &exposeSpec, Run: expose},
 }
 
 func stepSpec(number uint16, name string, arity int, flags command.Flag) command.Spec {
@@ -54,5 +55,15 @@ func patch(c *engine.Ctx) {
 	}
 	c.KS.SetDefinitions(next)
 	c.CountChanges(1)
+	c.Out.OK()
+}
+
+// ~exposechanges lets the searches of a transaction see its changes so far. It replies with OK.
+var exposeSpec = stepSpec(935, "~exposechanges", 1, command.ReadOnly)
+
+func expose(c *engine.Ctx) {
+	if c.KS.Indexed {
+		c.KS.IndexSource.Expose()
+	}
 	c.Out.OK()
 }

@@ -11,6 +11,9 @@ var Commands = []saga.Command{
 	{Spec: &createSpec, Run: replyOK(create)},
 	{Spec: &dropIndexSpec, Run: replyOK(dropIndex)},
 	{Spec: &listSpec, Run: list},
+	{Spec: &searchSpec, Run: runQuery, ReadsSnapshot: true},
+	{Spec: &infoSpec, Run: runQuery, ReadsSnapshot: true},
+	{Spec: &nodeStepSpec},
 	{Spec: &getIndexesSpec, Run: getIndexes},
 	{Spec: &setIndexesSpec, Run: replyOK(setIndexes)},
 }

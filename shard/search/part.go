@@ -1,0 +1,148 @@
+package search
+
+import (
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/search/call"
+	"github.com/troupedb/troupe/shard/search/index"
+	"github.com/troupedb/troupe/shard/search/stored"
+	"github.com/troupedb/troupe/shard/txn"
+)
+
+// part holds the documents that one source has in one index.
+type part struct {
+	source *source
+	index  *sharedIndex
+
+	// These fields belong to the source's owner.
+	documents map[string]*indexedKey
+	cursor    uint64 // the position at which the backfill continues
+	estimate  int64  // the sum of the documents' bytes
+
+	// The owner changes these fields, and other goroutines read them.
+	count, bytes atomic.Int64 // the number of documents, and what the keyspace has been charged for them
+	scanned      atomic.Int64 // the keys that the backfill has visited
+	toScan       int          // the keys that the source had at the start
+	complete     bool         // The backfill has ended. Node.mu guards this field and the next.
+	failures     call.Failures
+
+	// sharedIndex.mu guards these fields.
+	entries entrySet
+	visible bool // The node serves the source.
+}
+
+// indexedKey connects a key to its current entry.
+type indexedKey struct {
+	id    index.ID // guarded by sharedIndex.mu, and index.None until the first update has been applied
+	bytes uint32   // the estimated size
+}
+
+// indexedKeyBytes is about the size of an indexedKey and of its element of part.documents.
+const indexedKeyBytes = 44
+
+func newPart(s *source, x *sharedIndex) *part {
+	p := &part{source: s, index: x, toScan: s.ks.Len(0), complete: s.ks.Len(0) == 0}
+	if s.isServed() {
+		x.post(update{kind: showPart, part: p})
+	}
+	return p
+}
+
+// put indexes the value in record r, or removes the key from the index if that is 0 or no suitable document. It charges
+// the keyspace at once, because eviction would overshoot if deletions took effect only when the index applies them.
+func (p *part) put(key string, r data.Ref, version txn.Version) {
+	record, err := p.analyze(key, r)
+	if err != nil {
+		p.recordFailure(key, err)
+	}
+	doc, size := p.documents[key], 0
+	switch {
+	case record == nil && doc == nil:
+		return
+	case record == nil:
+		delete(p.documents, key)
+	case doc == nil:
+		if p.documents == nil {
+			p.documents = map[string]*indexedKey{}
+		}
+		doc = &indexedKey{id: index.None}
+		p.documents[key] = doc
+		fallthrough
+	default:
+		size = record.MemBytes() + indexedKeyBytes
+	}
+	previous := int(doc.bytes)
+	doc.bytes = uint32(size)
+	p.charge(int64(size - previous))
+	p.index.post(update{kind: putDocument, part: p, key: doc, record: record, bytes: previous + size, version: version})
+}
+
+// analyze returns nil and no error if record r holds no document of the index's type. A panic counts as an error,
+// because every replica analyzes the same value.
+func (p *part) analyze(key string, r data.Ref) (record *index.Record, err error) {
+	defer p.source.node.containPanic(&err)
+	if doc, ok := stored.Open(p.source.ks, r); ok && doc.IsJSON() == p.index.def.OnJSON {
+		record, err = index.Analyze(p.index.def, key, doc)
+	}
+	return record, err
+}
+
+func (p *part) recordFailure(key string, err error) {
+	p.source.node.mu.Lock()
+	defer p.source.node.mu.Unlock()
+	p.failures.Record(key, err, p.source.ks.Now())
+}
+
+// charge accounts for a change of the documents, which has added the given number of bytes to their estimated size.
+func (p *part) charge(added int64) {
+	count, estimates := int64(len(p.documents)), &p.index.estimates
+	estimates.count.Add(count - p.count.Swap(count))
+	estimates.bytes.Add(added)
+	p.estimate += added
+	bytes := p.estimate + p.estimate*estimates.missingPercent.Load()/100
+	p.source.ks.Arena.AddHeapBytes(bytes - p.bytes.Swap(bytes))
+	if len(p.documents) == 0 {
+		p.documents = nil // A map never shrinks.
+	}
+}
+
+// narrow removes the documents whose slots the keyspace has lost. The node must not be serving the source.
+func (p *part) narrow() {
+	ks, u, freed := p.source.ks, update{kind: dropDocuments, part: p}, int64(0)
+	for key, doc := range p.documents {
+		if !ks.Covers(ks.SlotOf([]byte(key))) {
+			u.dropped, freed = append(u.dropped, doc), freed+int64(doc.bytes)
+			delete(p.documents, key)
+		}
+	}
+	p.charge(-freed)
+	p.index.post(u)
+}
+
+// drop removes the part from its index. If the node serves the source, all pins must have been revoked.
+func (p *part) drop() {
+	p.documents = nil
+	p.charge(-p.estimate)
+	p.index.post(update{kind: dropPart, part: p})
+	p.source.node.releaseIndex(p.index)
+}
+
+// estimates adds up the estimated sizes of all parts of an index. Those assume that documents share most of their
+// words, and are several times too low otherwise.
+type estimates struct {
+	count, bytes   atomic.Int64
+	missingPercent atomic.Int64 // what each part must add to its estimate
+}
+
+// correct compares the estimates with the size of the index. It uses means, because the entries that are waiting to be
+// added or removed must not cause eviction.
+func (e *estimates) correct(size index.Size) {
+	count, estimate := float64(e.count.Load()), float64(e.bytes.Load())
+	if size.Entries == 0 || estimate <= 0 {
+		return
+	}
+	total := size.EntryBytes + size.TermBytes + size.PostingBytes + size.ColumnBytes + size.VectorBytes
+	actual := min(float64(total), float64(total)*count/float64(size.Entries)) + count*indexedKeyBytes
+	e.missingPercent.Store(int64(100 * max(actual/estimate-1, 0)))
+}

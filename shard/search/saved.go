@@ -1,0 +1,112 @@
+package search
+
+import (
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/search/document"
+	"github.com/troupedb/troupe/shard/search/stored"
+	"github.com/troupedb/troupe/shard/txn"
+)
+
+const (
+	// maxSavedValueBytes limits the size of a value that is copied before it changes.
+	maxSavedValueBytes = 64 << 10
+	// maxSavedBytes limits the size of all saved values of a node.
+	maxSavedBytes = 64 << 20
+	// savedOverheadBytes is about what retaining a value costs, apart from its content and its key.
+	savedOverheadBytes = 256
+)
+
+// savedValue is the value that a key had before a change. A search that needs one that has not been copied starts
+// again.
+type savedValue struct {
+	document   *document.Document // nil if the value was too large or was no document
+	bytes      int64              // its share of Node.savedBytes
+	replacedAt txn.Version        // set once the change has committed
+}
+
+// save copies the value of a key that is about to change.
+func (s *source) save(k *keyspace.Key) savedValue {
+	doc, ok := stored.Open(s.ks, s.ks.PeekIncludingExpired(k))
+	if !ok {
+		return savedValue{}
+	}
+	size := int64(doc.Size())
+	if size > maxSavedValueBytes || s.node.savedBytes.Load()+size > maxSavedBytes {
+		return savedValue{}
+	}
+	s.node.savedBytes.Add(size)
+	return savedValue{document: new(doc.Clone()), bytes: size}
+}
+
+// savedValues holds the values that committed changes have replaced, for as long as a search may load them.
+type savedValues struct {
+	byKey map[string][]savedValue // oldest first
+	order []string                // the key of each value, in the order in which they were added
+}
+
+// retain keeps the values that a writer has replaced at the given version, if a search reads at an earlier one.
+func (sv *savedValues) retain(n *Node, values map[string]savedValue, version txn.Version) {
+	horizon := n.horizon()
+	sv.trim(n, horizon)
+	if !version.After(horizon) {
+		return
+	}
+	if n.savedBytes.Load() > maxSavedBytes {
+		n.revokePins()
+		return
+	}
+	if sv.byKey == nil {
+		sv.byKey = map[string][]savedValue{}
+	}
+	for key, v := range values {
+		older := sv.byKey[key]
+		if len(older) > 0 && older[len(older)-1].replacedAt == version { // No search reads between the two changes.
+			continue
+		}
+		v.bytes, v.replacedAt = v.bytes+int64(len(key))+savedOverheadBytes, version
+		n.savedBytes.Add(v.bytes)
+		sv.byKey[key], sv.order = append(older, v), append(sv.order, key)
+	}
+}
+
+// trim frees the oldest values until it meets one that was replaced after horizon.
+func (sv *savedValues) trim(n *Node, horizon txn.Version) {
+	for ; len(sv.order) > 0; sv.order = sv.order[1:] {
+		key := sv.order[0]
+		values := sv.byKey[key]
+		if values[0].replacedAt.After(horizon) {
+			return
+		}
+		n.savedBytes.Add(-values[0].bytes)
+		values[0], sv.byKey[key] = savedValue{}, values[1:]
+		if len(values) == 1 {
+			delete(sv.byKey, key)
+		}
+	}
+	*sv = savedValues{}
+}
+
+// valueAt returns the document that a key had at a pinned version, at which it must have had one. All writers that
+// can commit at or before that version must have ended. ok is false if the document has not been saved.
+func (s *source) valueAt(key string, version txn.Version) (doc document.Document, ok bool) {
+	for _, v := range s.saved.byKey[key] {
+		if v.replacedAt.After(version) {
+			return v.get()
+		}
+	}
+	for _, w := range s.writers {
+		if v, changed := w.pending.keys[key]; changed || w.pending.replaced {
+			return v.get()
+		}
+	}
+	var k keyspace.Key
+	s.ks.Key(&k, 0, []byte(key))
+	return stored.Open(s.ks, s.ks.PeekIncludingExpired(&k))
+}
+
+func (v savedValue) get() (doc document.Document, ok bool) {
+	if v.document == nil {
+		return doc, false
+	}
+	return *v.document, true
+}

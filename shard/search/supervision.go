@@ -1,0 +1,124 @@
+package search
+
+import (
+	"cmp"
+	"runtime"
+	"time"
+
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/work"
+)
+
+const (
+	// maxInlineSlices is the number of slices after which a search leaves its event loop.
+	maxInlineSlices = 16
+	// maxSpins is how often a search tries again before it leaves its event loop in order to wait. That takes about as
+	// long as one update of an index.
+	maxSpins = 64
+)
+
+// ErrTimeout is the reply to a call that has exceeded its TIMEOUT.
+const ErrTimeout reply.Error = "Timeout limit was reached"
+
+// supervision is the state with which a Search implements work.Supervisor.
+type supervision struct {
+	budget   work.Budget
+	memory   engine.Reservation
+	slices   int
+	timeout  time.Duration // 0 for none
+	deadline time.Duration // by clock.Clock.Elapsed, or 0 before the first pause
+
+	holdsIndex, holdsShard bool
+}
+
+// Budget returns the budget for all work of the search on this node.
+func (s *Search) Budget() *work.Budget { return &s.budget }
+
+// Reserve implements work.Supervisor.
+func (s *Search) Reserve(bytes int) error {
+	fits := s.memory.Resize(s.node.opts.Memory, s.memory.Size()+bytes)
+	if !fits {
+		return reply.ErrCallMemory
+	}
+	return nil
+}
+
+// Pause implements work.Supervisor.
+func (s *Search) Pause() error {
+	now := s.node.opts.Clock.Elapsed()
+	s.deadline = cmp.Or(s.deadline, now+s.timeout)
+	switch {
+	case s.timeout > 0 && now > s.deadline:
+		return ErrTimeout
+	case s.holdsShard: // The document would change.
+		s.slices++
+		return s.check()
+	case s.holdsIndex:
+		s.unlockIndex()
+		s.endSlice()
+		return s.lockIndex()
+	}
+	s.endSlice()
+	return s.check()
+}
+
+// endSlice lets other goroutines run if the search has taken long. It must hold no lock.
+func (s *Search) endSlice() {
+	s.slices++
+	if s.slices > maxInlineSlices {
+		s.caller.Detach()
+		runtime.Gosched()
+	}
+}
+
+// acquire takes a lock without blocking an event loop.
+func (s *Search) acquire(tryLock func() bool, lock func()) {
+	for range maxSpins {
+		if tryLock() {
+			return
+		}
+		runtime.Gosched()
+	}
+	s.caller.Detach()
+	lock()
+}
+
+// lockIndex takes the read lock, which it keeps even if it returns an error.
+func (s *Search) lockIndex() error {
+	s.acquire(s.index.mu.TryRLock, s.index.mu.RLock)
+	s.holdsIndex = true
+	return cmp.Or(s.check(), s.index.failure)
+}
+
+func (s *Search) unlockIndex() {
+	if s.holdsIndex {
+		s.holdsIndex = false
+		s.index.mu.RUnlock()
+	}
+}
+
+// visit calls f under the mailbox lock of one of the node's shards. As long as the pin has not been revoked, that shard
+// has the source that the summary lists.
+func (s *Search) visit(shard int, f func(*source) error) error {
+	var err error = reply.ErrInternal // The shard's supervisor handles a panic.
+	onShard := func() {
+		if outdated := s.check(); outdated != nil {
+			err = outdated
+			return
+		}
+		err = f(s.summary.sources[shard])
+	}
+	h, slices := s.node.opts.Shards.Get(shard), s.slices
+	s.holdsShard = true
+	visited := h.TryVisit(onShard)
+	if !visited {
+		s.caller.Detach()
+		h.Visit(onShard)
+	}
+	s.holdsShard = false
+	if s.slices > slices {
+		s.endSlice()
+	}
+	return err
+}
