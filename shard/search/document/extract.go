@@ -2,7 +2,6 @@ package document
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -15,7 +14,7 @@ import (
 )
 
 // Values holds the values that a document has for a field of a schema. Only JSON can have more than one. Extract reuses
-// its memory and limits the total work, so each document needs its own Values.
+// its memory.
 type Values struct {
 	// Exists is false if the document lacks the field. A JSON null or an empty array exists, but has no values.
 	Exists bool
@@ -28,7 +27,6 @@ type Values struct {
 	Vectors [][]byte        // of a Vector field, as blobs of the right size
 
 	matcher jsonpath.Matcher
-	work    int // of all calls of Extract, in the units of jsonpath.Matcher
 }
 
 // Limits on the values of one field in one document.
@@ -37,21 +35,7 @@ const (
 	maxVectorBytes = 16 << 20
 )
 
-// maxExtractWork limits the work for all fields of a document, of which any number can read the same large value.
-const maxExtractWork = 8 * maxPathWork
-
-var (
-	errTooManyValues = errors.New("the field has too many values")
-	errTooMuchWork   = errors.New("the document is too large to index: reading its fields takes too much work")
-)
-
-func (v *Values) spend(units int) error {
-	v.work += units
-	if v.work > maxExtractWork {
-		return errTooMuchWork
-	}
-	return nil
-}
+var errTooManyValues = errors.New("the field has too many values")
 
 // invalid is the reason, in the words of RediSearch, for which a value cannot be indexed.
 type invalid string
@@ -76,7 +60,7 @@ func (d Document) Extract(f *schema.Field, v *Values) (err error) {
 		err = d.extractJSON(f, v)
 	} else if text, expiry, ok := d.get(f.Path.Bytes()); ok {
 		v.Exists, v.Expiry = true, expiry
-		err = v.addText(f, text)
+		err = d.extractText(f, v, text)
 	}
 	if err != nil {
 		return &FieldError{f.Number, err}
@@ -84,12 +68,29 @@ func (d Document) Extract(f *schema.Field, v *Values) (err error) {
 	return nil
 }
 
+func (d Document) extractText(f *schema.Field, v *Values, text []byte) error {
+	if f.Type == schema.Numeric {
+		if err := d.spendWithinLimit(len(text)); err != nil {
+			return err
+		}
+	}
+	return v.addText(f, text)
+}
+
+var errTooMuchWork = errors.New("the document is too large to index: reading its fields takes too much work")
+
+// spendWithinLimit limits the work for a document, because any number of fields can read the same large value.
+func (d Document) spendWithinLimit(units int) error {
+	total := d.spend(units)
+	if total > maxPathWork {
+		return errTooMuchWork
+	}
+	return nil
+}
+
 func (v *Values) addText(f *schema.Field, text []byte) error {
 	switch f.Type {
 	case schema.Numeric:
-		if err := v.spend(len(text)); err != nil {
-			return err
-		}
 		x, ok := num.ParseFloat(text)
 		if !ok {
 			return invalidf("Invalid numeric value: '%.128s'", text)
@@ -137,11 +138,9 @@ func ParsePoint(text []byte) (geohash.Point, error) {
 func (d Document) extractJSON(f *schema.Field, v *Values) error {
 	matches, err := d.find(&v.matcher, f.Path)
 	defer v.matcher.Reset()
-	if f.Path.JSON() != nil {
-		err = cmp.Or(err, v.spend(maxPathWork-v.matcher.Work))
-	}
 	v.Exists = len(matches) > 0
 	if len(matches) == 1 && matches[0].Kind() == jsondoc.Array && f.Type != schema.Vector {
+		err = d.spendWithinLimit(matches[0].Len())
 		for c := matches[0].Children(); err == nil && c.Next(); {
 			err = v.addJSON(f, c.Value)
 		}
@@ -158,7 +157,6 @@ func (v *Values) addJSON(f *schema.Field, value jsondoc.Value) error {
 	case len(v.Texts)+len(v.Numbers)+len(v.Vectors) == maxValues:
 		return errTooManyValues
 	case kind == jsondoc.Null:
-		return v.spend(1)
 	case kind == jsondoc.String && f.Type != schema.Numeric && f.Type != schema.Vector:
 		return v.addText(f, value.Text())
 	case kind == jsondoc.Bool && f.Type == schema.Tag:

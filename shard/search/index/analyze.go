@@ -72,7 +72,7 @@ func Analyze(def *schema.Index, key string, doc document.Document) (*Record, err
 		indexes: make(map[string]termID, usualTerms), states: make([]termState, 0, usualTerms),
 	}
 	a.entry = entry{key: key, score: float32(doc.Score(def)), tokens: make([]token, 0, usualTerms), extras: &noExtras}
-	a.rare.expiry = doc.Expiry
+	a.rare.expiry, doc.Work = doc.Expiry, new(int)
 	if doc.IsJSON() {
 		doc.Work = new(int) // All paths share one limit.
 	}

@@ -109,7 +109,14 @@ func hasPassed(expiry, now int64) bool { return expiry != 0 && expiry <= now }
 
 // occurrences returns the tokens of a term.
 func (e *entry) occurrences(term termID) []token {
-	start, _ := slices.BinarySearch(e.tokens, newToken(term, 0, 0))
+	const maxScanned = 24 // Up to this length, a scan is faster, because its branches are predictable.
+	start, first := 0, newToken(term, 0, 0)
+	if len(e.tokens) > maxScanned {
+		start, _ = slices.BinarySearch(e.tokens, first)
+	}
+	for start < len(e.tokens) && e.tokens[start] < first {
+		start++
+	}
 	return leading(e.tokens[start:], term)
 }
 

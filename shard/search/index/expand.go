@@ -4,7 +4,9 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+	"unsafe"
 
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/search/query"
 )
 
@@ -15,7 +17,7 @@ const minAffixBytes = 2
 func (s *search) expand(set *termSet, space namespace, n *query.Node, pattern string) {
 	switch {
 	case n.Kind == query.Fuzzy:
-		s.scanTerms(set, space, "", newFuzzyMatcher(s, pattern, int(n.Edits)).matches)
+		s.expandFuzzy(set, []rune(pattern), int(n.Edits))
 	case n.Kind == query.Wildcard:
 		literal := pattern[:strings.IndexAny(pattern+"*", `*?\`)]
 		s.scanTerms(set, space, literal, func(term string) bool {
@@ -34,24 +36,22 @@ func (s *search) expand(set *termSet, space namespace, n *query.Node, pattern st
 // bytesPerUnit is the number of bytes of text or of a bitmap that are processed in a unit of work.
 const bytesPerUnit = 32
 
+// stepsPerUnit is the number of steps of a matching algorithm in a unit of work.
+const stepsPerUnit = 16
+
 // scanTerms adds the terms that start with a prefix and for which matches is true. That function may pause.
 func (s *search) scanTerms(set *termSet, space namespace, prefix string, matches func(term string) bool) {
 	prefix = space.key(prefix)
-	chunk := make([]string, 0, scanChunk)
-	for next := prefix; s.err == nil; next = chunk[scanChunk-1] + "\x00" {
-		chunk = chunk[:0]
-		s.dictionary.Ascend(next, func(key string, _ termID) bool {
-			if !strings.HasPrefix(key, prefix) {
-				return false
+	chunk := make([]queryTerm, 0, scanChunk)
+	for next := prefix; s.err == nil; next = chunk[scanChunk-1].key + "\x00" {
+		chunk = s.readTerms(chunk[:0], next)
+		for _, t := range chunk {
+			s.spend(2 + len(t.key)/bytesPerUnit)
+			if s.err != nil || !strings.HasPrefix(t.key, prefix) {
+				return
 			}
-			chunk = append(chunk, key)
-			return len(chunk) < scanChunk
-		})
-		s.spend(lookupWork)
-		for _, key := range chunk {
-			s.spend(1 + len(key)/bytesPerUnit)
-			if s.err == nil && matches(key[len(space):]) {
-				s.include(set, key)
+			if matches(t.key[len(space):]) {
+				s.addTerm(set, t)
 			}
 		}
 		if len(chunk) < scanChunk {
@@ -60,9 +60,19 @@ func (s *search) scanTerms(set *termSet, space namespace, prefix string, matches
 	}
 }
 
+// readTerms fills the capacity of a list with the terms from a key onward.
+func (s *search) readTerms(list []queryTerm, from string) []queryTerm {
+	s.spend(lookupWork)
+	s.dictionary.Ascend(from, func(key string, id termID) bool {
+		list = append(list, queryTerm{id: id, key: key})
+		data.PrefetchLine(unsafe.StringData(key))
+		return len(list) < cap(list)
+	})
+	return list
+}
+
 // matchesWildcard matches a pattern in which * stands for any characters, ? for one, and a backslash escapes.
 func (s *search) matchesWildcard(pattern, term string) bool {
-	const stepsPerUnit = 16
 	p, t := 0, 0
 	afterStar, starEnd := -1, 0 // where the pattern and the term continue after the latest star
 	for step := 1; s.err == nil; step++ {
@@ -98,49 +108,47 @@ func runeSize(s string) int {
 	return size
 }
 
-// fuzzyMatcher finds the terms within a Levenshtein distance of a word.
-type fuzzyMatcher struct {
-	search *search
-	word   []rune
-	edits  int
-	row    []int // the distance from each prefix of the word to the part of the term that has been read
-	// rejected is a prefix that no match has. Terms arrive in order, so it also rules out many of the next ones.
-	rejected string
+// expandFuzzy adds the words within a Levenshtein distance of a word. Once a prefix is too far from the word, it skips
+// all terms that have it.
+func (s *search) expandFuzzy(set *termSet, word []rune, edits int) {
+	row, first := make([]int, len(word)+1), make([]queryTerm, 0, 1)
+	for next := words.key("\x00"); s.err == nil; {
+		first = s.readTerms(first[:0], next)
+		if len(first) == 0 || first[0].key[0] != words[0] {
+			return
+		}
+		key := first[0].key
+		read := levenshtein(row, word, key[len(words):], edits)
+		s.spend((len(key) + len(read)*len(word)) / stepsPerUnit)
+		if row[len(word)] <= edits {
+			s.addTerm(set, first[0])
+		}
+		next = key + "\x00"
+		// In another term, an invalid byte can be the start of a valid character.
+		if slices.Min(row) > edits && utf8.ValidString(read) {
+			next = max(next, words.key(read+"\xff"))
+		}
+	}
 }
 
-func newFuzzyMatcher(s *search, word string, edits int) *fuzzyMatcher {
-	runes := []rune(word)
-	return &fuzzyMatcher{search: s, word: runes, edits: edits, row: make([]int, len(runes)+1)}
-}
-
-func (m *fuzzyMatcher) matches(term string) bool {
-	if term == "" || m.rejected != "" && strings.HasPrefix(term, m.rejected) {
-		return false
+// levenshtein reads a term until its distance from every prefix of a word exceeds the limit. It leaves those distances
+// in row, and returns the part of the term that it has read.
+func levenshtein(row []int, word []rune, term string, limit int) (read string) {
+	for i := range row {
+		row[i] = i
 	}
-	for i := range m.row {
-		m.row[i] = i
-	}
-	for i, r := range term {
-		m.read(r)
-		if slices.Min(m.row) <= m.edits {
-			continue
+	for offset, r := range term {
+		if slices.Min(row) > limit {
+			return term[:offset]
 		}
-		if r != utf8.RuneError { // In another term, an invalid byte can be the start of a valid character.
-			m.rejected = term[:i+utf8.RuneLen(r)]
+		diagonal := row[0]
+		row[0]++
+		for i, want := range word {
+			if want != r {
+				diagonal++
+			}
+			diagonal, row[i+1] = row[i+1], min(diagonal, row[i]+1, row[i+1]+1)
 		}
-		return false
 	}
-	return m.row[len(m.word)] <= m.edits
-}
-
-func (m *fuzzyMatcher) read(r rune) {
-	m.search.spend(1 + len(m.word)/bytesPerUnit)
-	diagonal := m.row[0]
-	m.row[0]++
-	for i, want := range m.word {
-		if want != r {
-			diagonal++
-		}
-		diagonal, m.row[i+1] = m.row[i+1], min(diagonal, m.row[i]+1, m.row[i+1]+1)
-	}
+	return term
 }

@@ -4,26 +4,35 @@ import "unsafe"
 
 // These estimates include the unused capacity of slices and trees. TestMemoryEstimates compares them with the heap.
 const (
-	postingBytes     = 5
-	numberTreeBytes  = 28
-	termBytes        = int(unsafe.Sizeof(term{})) + 48 // without the key
-	stringSlackBytes = 4
-	mapBytes         = 160
-	mapElementBytes  = 32
+	postingBytes    = 5
+	numberTreeBytes = 28
+	termBytes       = int(unsafe.Sizeof(term{})) + 48 // without the key
+	mapBytes        = 160
+	mapElementBytes = 32
 )
 
-// A record does not know how many entries will share each of its terms, so it assumes these numbers.
-const (
-	entriesPerWord = 16
-	entriesPerTag  = 2
-	// maxSharedBytes is the size above which a term is assumed to be unique.
-	maxSharedBytes = 24
-)
+// expectedEntries guesses how many entries share a term, which a record cannot know. Long terms tend to be unique.
+func expectedEntries(key string) int {
+	const (
+		longestSharedWord, entriesPerWord = 24, 16
+		longestSharedTag, entriesPerTag   = 11, 4
+	)
+	switch {
+	case isWordOrStem(key) && len(key) <= longestSharedWord:
+		return entriesPerWord
+	case len(key) <= longestSharedTag:
+		return entriesPerTag
+	}
+	return 1
+}
 
-func sliceBytes[T any](s []T) int { return len(s) * int(unsafe.Sizeof(s[0])) }
+// allocated rounds a size up to the granularity of Go's allocator.
+func allocated(bytes int) int { return (bytes + 15) &^ 15 }
+
+func sliceBytes[T any](s []T) int { return allocated(len(s) * int(unsafe.Sizeof(s[0]))) }
 
 func (e *entry) entryBytes() int {
-	bytes := int(unsafe.Sizeof(*e)) + len(e.key) + stringSlackBytes + sliceBytes(e.tokens)
+	bytes := int(unsafe.Sizeof(*e)) + allocated(len(e.key)) + sliceBytes(e.tokens)
 	if e.extras != &noExtras {
 		bytes += int(unsafe.Sizeof(*e.extras)) + len(e.payload)
 	}
@@ -39,7 +48,7 @@ func (e *entry) entryBytes() int {
 func (e *entry) columnBytes() int {
 	bytes := sliceBytes(e.numbers) + sliceBytes(e.texts)
 	for _, t := range e.texts {
-		bytes += len(t.text) + stringSlackBytes
+		bytes += allocated(len(t.text))
 	}
 	return bytes
 }
@@ -48,13 +57,7 @@ func (e *entry) columnBytes() int {
 func (r *Record) MemBytes() int {
 	bytes := r.entryBytes() + r.columnBytes() + len(r.numbers)*numberTreeBytes + r.vectors.memBytes
 	for _, key := range r.terms {
-		sharers := entriesPerTag
-		if len(key) > maxSharedBytes {
-			sharers = 1
-		} else if isWordOrStem(key) {
-			sharers = entriesPerWord
-		}
-		bytes += postingBytes + (termBytes+len(key))/sharers
+		bytes += postingBytes + (termBytes+len(key))/expectedEntries(key)
 	}
 	return bytes
 }

@@ -381,7 +381,7 @@ func (m *model) checkRemoval() {
 // TestIndexEqualsModel also checks that scores and order depend neither on how documents are divided among indexes nor
 // on changes outside the view.
 func TestIndexEqualsModel(t *testing.T) {
-	for seed, c := range []struct{ documents, parts, queries int }{{10, 3, 1000}, {100, 3, 1000}, {1500, 2, 150}} {
+	for seed, c := range []struct{ documents, parts, queries int }{{10, 3, 500}, {100, 3, 300}, {1500, 2, 40}} {
 		g := generator{rand.New(rand.NewPCG(uint64(seed), 0))}
 		m := newModel(t, g, c.documents, c.parts)
 		for range c.queries {

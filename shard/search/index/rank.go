@@ -70,20 +70,20 @@ func (s *search) rank(candidates *roaring.Bitmap, exact bool) Result {
 	total := count(candidates)
 	// If scores do not decide the order, only the winners need one.
 	scoresAll := !exact || order.By == ByScore && s.scoring.scorer != Unscored
-	candidates.Iterate(func(id ID) bool {
-		s.spend(1)
+	s.eachEntry(candidates, func(e *entry) bool {
 		isComplete := r.limit == 0 || order.By == Unordered && len(r.best) == r.limit
-		match, matches := ranked{entry: s.entries.at(id)}, true
+		score, matches := 0.0, true
 		if scoresAll {
-			match.score, matches = s.score(match.entry)
+			score, matches = s.score(e)
 		}
-		if !matches {
+		switch {
+		case !matches:
 			total--
-		} else if !isComplete {
-			match.value = s.sortValue(match)
-			r.offer(match)
+		case isComplete, order.By == ByScore && r.isTrimmed && score < r.best[r.limit-1].score:
+		default:
+			r.offer(ranked{e, score, s.sortValue(e, score)})
 		}
-		return s.err == nil && !(isComplete && exact)
+		return !isComplete || !exact
 	})
 	if order.By != Unordered {
 		r.trim()
@@ -93,18 +93,20 @@ func (s *search) rank(candidates *roaring.Bitmap, exact bool) Result {
 
 func (s *search) score(e *entry) (score float64, matches bool) {
 	o := s.root.evaluate(s, e, false)
-	s.spend(len(s.scoring.payload) / bytesPerUnit)
+	if s.scoring.scorer == Hamming {
+		s.spend(len(e.payload) / bytesPerUnit)
+	}
 	return s.scoring.total(e, o), o.matches
 }
 
-func (s *search) sortValue(match ranked) Value {
+func (s *search) sortValue(e *entry, score float64) Value {
 	switch order := s.request.Order; order.By {
 	case ByScore:
-		return Value{Kind: Number, Number: match.score}
+		return Value{Kind: Number, Number: score}
 	case ByDistance:
-		return s.vectorClause(s.request.Query.Yields[order.Position]).distance(s, match.entry)
+		return s.vectorClause(s.request.Query.Yields[order.Position]).distance(s, e)
 	case ByColumn:
-		return s.Column(match.entry.id, order.Position, s.view.Now)
+		return s.Column(e.id, order.Position, s.view.Now)
 	}
 	return Value{}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/search/query"
 	"github.com/troupedb/troupe/shard/search/work"
 )
@@ -91,14 +92,34 @@ func (s *search) matches(c clause, within *roaring.Bitmap) *roaring.Bitmap {
 
 func (s *search) filter(set *roaring.Bitmap, keep func(*entry) bool) *roaring.Bitmap {
 	kept := roaring.New()
-	set.Iterate(func(id ID) bool {
-		if keep(s.entries.at(id)) {
-			kept.Add(id)
+	s.eachEntry(set, func(e *entry) bool {
+		if keep(e) {
+			kept.Add(e.id)
 		}
-		s.spend(1)
-		return s.err == nil
+		return true
 	})
 	return kept
+}
+
+// eachEntry calls f for the entries of a set, until it returns false or the search fails. It works in batches, so that
+// cache misses overlap.
+func (s *search) eachEntry(set *roaring.Bitmap, f func(*entry) bool) {
+	var batch [16]ID
+	ids := set.ManyIterator()
+	for n := ids.NextMany(batch[:]); n > 0; n = ids.NextMany(batch[:]) {
+		s.spend(n)
+		for _, id := range batch[:n] {
+			e := s.entries.at(id)
+			data.PrefetchLine(&e.extras)
+			data.PrefetchSlice(e.numbers)
+			data.PrefetchSlice(e.tokens)
+		}
+		for _, id := range batch[:n] {
+			if s.err != nil || !f(s.entries.at(id)) {
+				return
+			}
+		}
+	}
 }
 
 func (s *search) spend(units int) {

@@ -30,8 +30,8 @@ type fieldSet [2]uint64
 
 var _ fieldSet = [schema.MaxTextFields / 64]uint64{}
 
-func (f *fieldSet) add(field int)     { f[field/64] |= 1 << (field % 64) }
-func (f fieldSet) has(field int) bool { return f[field/64]&(1<<(field%64)) != 0 }
+func (f *fieldSet) add(field int)      { f[field/64] |= 1 << (field % 64) }
+func (f *fieldSet) has(field int) bool { return f[field/64]&(1<<(field%64)) != 0 }
 
 func (f fieldSet) and(g fieldSet) fieldSet { return fieldSet{f[0] & g[0], f[1] & g[1]} }
 
@@ -69,12 +69,15 @@ const lookupWork = 10
 // include adds a term to a set, if the index has it.
 func (s *search) include(set *termSet, key string) {
 	s.spend(lookupWork)
-	id, found := s.dictionary.Get(key)
-	if !found {
-		return
+	if id, found := s.dictionary.Get(key); found {
+		s.addTerm(set, queryTerm{id: id, key: key})
 	}
-	t := queryTerm{id: id, isStem: key[0] == stems[0], key: key, rarity: s.scoring.rarity(key)}
-	set.postings += s.terms.at(id).len()
+}
+
+// addTerm adds a term to a set, given its ID and key.
+func (s *search) addTerm(set *termSet, t queryTerm) {
+	t.isStem, t.rarity = t.key[0] == stems[0], s.scoring.rarity(t.key)
+	set.postings += s.terms.at(t.id).len()
 	set.terms = appendWithin(s, set.terms, t)
 }
 
@@ -167,27 +170,38 @@ func (c *wordClause) candidates(s *search, within *roaring.Bitmap) (*roaring.Bit
 }
 
 func (c *wordClause) evaluate(s *search, e *entry, locate bool) (best outcome) {
+	if len(c.terms) == 1 {
+		tokens := e.occurrences(c.terms[0].id)
+		s.spend(2 + len(tokens)/tokensPerUnit)
+		return c.evaluateTerm(s, e, &c.terms[0], tokens, locate)
+	}
 	c.each(s, e, func(t *queryTerm, tokens []token) {
-		frequency, found := 0.0, false
-		for _, token := range tokens {
-			f := &s.textFields[token.textField()]
-			frequency += f.frequency(t.isStem) // As in Redis, all fields count toward the score.
-			if !c.fields.has(int(token.textField())) || e.hasExpired(f.position, s.view.Now) {
-				continue
-			}
-			found = true
-			if locate && !s.def.NoOffsets {
-				s.positions = appendWithin(s, s.positions, token.position())
-			}
-		}
-		if s.def.NoFrequencies {
-			frequency = 1
-		}
-		if found {
-			best = outcome{matches: true, score: max(best.score, s.scoring.term(e, frequency, t.rarity))}
-		}
+		o := c.evaluateTerm(s, e, t, tokens, locate)
+		best.matches, best.score = best.matches || o.matches, max(best.score, o.score)
 	})
 	return best
+}
+
+func (c *wordClause) evaluateTerm(s *search, e *entry, t *queryTerm, tokens []token, locate bool) outcome {
+	frequency, found := 0.0, false
+	for _, token := range tokens {
+		f := &s.textFields[token.textField()]
+		frequency += f.frequency(t.isStem) // As in Redis, all fields count toward the score.
+		if !c.fields.has(int(token.textField())) || e.hasExpired(f.position, s.view.Now) {
+			continue
+		}
+		found = true
+		if locate && !s.def.NoOffsets {
+			s.positions = appendWithin(s, s.positions, token.position())
+		}
+	}
+	if !found {
+		return outcome{}
+	}
+	if s.def.NoFrequencies {
+		frequency = 1
+	}
+	return outcome{matches: true, score: s.scoring.term(e, frequency, t.rarity)}
 }
 
 // tagClause matches a list of tags, whose scores add up, or a pattern, whose best tag gives the score.
