@@ -22,6 +22,11 @@ func commandInfoGolden(version string) string {
 // allowedInfoDifferences maps each command whose COMMAND INFO may differ from Redis's to the reason. Subcommands are
 // written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
+	"FT.AGGREGATE":            "declares its arity",
+	"FT.CURSOR":               "has real subcommands",
+	"FT.CURSOR|DEL":           "is a real subcommand, which transactions and scripts cannot run",
+	"FT.CURSOR|GC":            "is a real subcommand, which transactions and scripts cannot run",
+	"FT.CURSOR|READ":          "is a real subcommand, which transactions and scripts cannot run",
 	"FT.CREATE":               "declares its arity and its categories",
 	"FT.DROPINDEX":            "declares its arity",
 	"FT._LIST":                "is not recorded yet",

@@ -23,6 +23,14 @@ func TestRedisTimeSeriesHasNoAnomalies(t *testing.T) {
 	}
 }
 
+func TestSearchHasNoAnomalies(t *testing.T) {
+	t.Parallel()
+	h := runWorkloads(t, target.Start(t, target.Options{}).Addr, []Workload{Search}, 2000, faultyConn{})
+	for _, a := range h.Check(CheckOptions{}) {
+		t.Error(a)
+	}
+}
+
 // TestDefectsInModulesAreDetected makes a node appear defective, by replacing text in some of the requests.
 func TestDefectsInModulesAreDetected(t *testing.T) {
 	t.Parallel()
@@ -42,6 +50,8 @@ func TestDefectsInModulesAreDetected(t *testing.T) {
 		"TDIGEST.MERGE is ignored":    {Sketches, "$13\r\nTDIGEST.MERGE", "$6\r\nEXISTS", LostWrite},
 		"CMS.INCRBY is applied twice": {Sketches, "\na\r\n$1\r\n1\r", "\na\r\n$1\r\n2\r", Duplicate},
 		"a rule computes nonsense":    {SeriesRegisters, "$3\r\nmax", "$5\r\ncount", Torn},
+		"a search misses a write":     {Search, "{group0}", "{group9}", StaleRead},
+		"a search misses a claim":     {Search, "{claim}'", "{other}'", InvalidReply},
 		"a rule omits samples":        {Labels, "sum\r\n$1\r", "max\r\n$1\r", InvalidReply},
 	} {
 		t.Run(name, func(t *testing.T) {

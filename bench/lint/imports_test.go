@@ -163,6 +163,7 @@ var sessionImporters = []string{
 	"gateway/commands/cluster",
 	"gateway/commands/configcmd",
 	"gateway/commands/connection",
+	"gateway/commands/cursors",
 	"gateway/commands/debug",
 	"gateway/commands/info",
 	"gateway/commands/internal/handler",

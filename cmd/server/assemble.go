@@ -21,6 +21,7 @@ import (
 	"github.com/troupedb/troupe/gateway/backup/standby"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/commands/connection"
+	"github.com/troupedb/troupe/gateway/commands/cursors"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/node/admission"
@@ -178,6 +179,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Standby: n.Standby, Audit: n.audit,
 	}
 	n.Info.Listen(n.peers)
+	cursors.Listen(n.Server)
 	n.diagnostics = diagnostics.New(diagnostics.Sources{
 		InfoFields: n.Info.LocalFields, Settings: n.Settings, Log: n.logLines, Loading: n.Server.Loading,
 	}, n.peers)

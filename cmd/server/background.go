@@ -50,6 +50,7 @@ func (n *Node) tick(at time.Time, seq int) {
 	if seq%ticksPerSecond == 0 {
 		n.shutdown.CheckDisk()
 		n.storage.Maintain(n.Coordinator.Shards, n.CommandCount)
+		n.Coordinator.Shards.Search.Cursors.Expire(n.Server.Clock.Elapsed())
 		n.Server.ReapIdle(now)
 		n.saver.Tick(at)
 	}

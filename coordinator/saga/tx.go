@@ -450,6 +450,9 @@ func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
 	t.scratch.Buf = t.scratch.Buf[:scratchLen]
 }
 
+// Random returns a random number. Each attempt of a call gets the same sequence.
+func (t *Tx) Random() uint64 { return t.random.Uint64() }
+
 // Then schedules a command to run after the current connection-level command and to reply in its place. A Local must
 // use Then instead of Run, because it runs on another goroutine.
 func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.nextCommand = Queued{Cmd: cmd, Args: args} }

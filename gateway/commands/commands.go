@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/cluster"
 	"github.com/troupedb/troupe/gateway/commands/configcmd"
 	"github.com/troupedb/troupe/gateway/commands/connection"
+	"github.com/troupedb/troupe/gateway/commands/cursors"
 	"github.com/troupedb/troupe/gateway/commands/debug"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/commands/persistence"
@@ -74,6 +75,7 @@ func (d *Deps) commands() []session.Command {
 		cluster.Commands(d.Settings, d.Importer, d.Exporter, d.Archiver, d.Standby, d.Diagnostics),
 		configcmd.Commands(d.Settings, d.Users, d.Info, d.Archiver),
 		connection.Commands,
+		cursors.Commands,
 		debug.Commands,
 		info.Commands(d.Info),
 		persistence.Commands(d.Saver, d.Shutdown),

@@ -65,7 +65,7 @@ func (srv *Server) evictClients(current *Session, currentBytes int64) {
 		bytes int64
 	}
 	var candidates []candidate
-	total := int64(0)
+	total := srv.Shards.Search.Cursors.Bytes()
 	for _, s := range srv.Clients.List() {
 		i := s.Info()
 		c := candidate{s, currentBytes}
@@ -88,9 +88,9 @@ func (srv *Server) evictClients(current *Session, currentBytes int64) {
 	}
 }
 
-// ClientBytes returns the memory that all clients use, as of their last measurement.
+// ClientBytes returns the memory that all clients and search cursors use, as of their last measurement.
 func (srv *Server) ClientBytes() int64 {
-	return srv.Clients.bytes.Load() + srv.Stats.PartialArgBytes.Load()
+	return srv.Clients.bytes.Load() + srv.Stats.PartialArgBytes.Load() + srv.Shards.Search.Cursors.Bytes()
 }
 
 const (

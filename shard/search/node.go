@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/search/call"
+	"github.com/troupedb/troupe/shard/search/cursor"
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/troupedb/troupe/shard/txn"
 )
@@ -30,6 +31,7 @@ type Options struct {
 // Node holds the indexes of one node. It is safe for concurrent use.
 type Node struct {
 	Versions engine.VersionCounter
+	Cursors  cursor.Table
 
 	opts       Options
 	indexer    indexer

@@ -180,6 +180,7 @@ func (s *Search) Info() (call.Info, error) {
 		return call.Info{}, err
 	}
 	info := s.status().Info
+	info.Cursors = s.node.Cursors.Count(s.index.def)
 	err := s.Inspect(func(x *index.Index) error {
 		info.Size = x.Size()
 		return nil

@@ -12,6 +12,7 @@ var Commands = []saga.Command{
 	{Spec: &dropIndexSpec, Run: replyOK(dropIndex)},
 	{Spec: &listSpec, Run: list},
 	{Spec: &searchSpec, Run: runQuery, ReadsSnapshot: true},
+	{Spec: &aggregateSpec, Run: aggregate, ReadsSnapshot: true},
 	{Spec: &infoSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &nodeStepSpec},
 	{Spec: &getIndexesSpec, Run: getIndexes},

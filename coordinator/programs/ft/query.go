@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/search"
 	"github.com/troupedb/troupe/shard/search/call"
 	"github.com/troupedb/troupe/shard/search/option"
+	"github.com/troupedb/troupe/shard/search/pipeline"
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/troupedb/troupe/shard/search/work"
 )
@@ -19,7 +20,8 @@ import (
 
 // parsers holds the parser of each command that is a call.Call, for the nodes that are sent such a command.
 var parsers = map[string]call.Parser{
-	searchSpec.Name: call.ParseSearch,
+	searchSpec.Name:    call.ParseSearch,
+	aggregateSpec.Name: pipeline.ParseAggregate,
 }
 
 const (

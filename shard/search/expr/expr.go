@@ -98,10 +98,10 @@ func (ev *Evaluator) evaluate(e *Expr) (Value, error) {
 
 func (ev *Evaluator) exists(e *Expr) (Value, error) {
 	if e.form == property {
-		return boolean(ev.row[e.slot].HasContent()), nil
+		return boolean(ev.row[e.slot].kind != KindMissing), nil
 	}
-	v, err := ev.evaluate(e)
-	return boolean(v.HasContent()), err
+	_, err := ev.evaluate(e)
+	return boolean(true), err
 }
 
 // branch evaluates a form whose first operand decides which other one is needed.

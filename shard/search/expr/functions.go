@@ -1,10 +1,12 @@
 package expr
 
 import (
+	"cmp"
 	"math"
 	"time"
 
 	"github.com/troupedb/troupe/shard/data/geohash"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/document"
 	"github.com/troupedb/troupe/shard/search/option"
 )
@@ -60,13 +62,14 @@ func unary(f func(Value) Value) *function {
 }
 
 func numeric(f func(float64) float64) *function {
-	return unary(func(v Value) Value {
-		x, ok := v.Float()
-		if !ok {
-			return Number(math.NaN())
-		}
-		return Number(f(x))
-	})
+	return unary(func(v Value) Value { return Number(f(floatOrNaN(v))) })
+}
+
+func floatOrNaN(v Value) float64 {
+	if x, ok := v.Float(); ok {
+		return x
+	}
+	return math.NaN()
 }
 
 // typeCodes holds the numbers by which the errors of RediSearch name the kinds.
@@ -86,7 +89,7 @@ func requireKind(kind Kind, name string, args []Value, from int) error {
 func toNumber(args []Value) (Value, error) {
 	x, ok := args[0].Float()
 	if !ok {
-		return Value{}, option.Errorf("to_number: cannot convert string '%s'", args[0])
+		return Value{}, option.Errorf("to_number: cannot convert string '%s'", formatted(args[0]))
 	}
 	return Number(x), nil
 }
@@ -108,23 +111,25 @@ func matchedTerms(args []Value) (Value, error) {
 // geoDistance returns the meters between two points, rounded to centimeters. A point is one argument or two.
 func geoDistance(args []Value) (Value, error) {
 	middle := len(args) / 2
-	if len(args) == 3 && args[0].kind == KindNumber {
+	if _, isNumber := args[0].Float(); isNumber && len(args) == 3 {
 		middle = 2
 	}
-	from, fromOK := pointOf(args[:middle])
-	to, toOK := pointOf(args[middle:])
-	if !fromOK || !toOK {
-		return Number(math.NaN()), nil
-	}
-	return Number(math.Round(geohash.Distance(from, to)*100) / 100), nil
+	from, fromErr := pointOf(args[:middle])
+	to, toErr := pointOf(args[middle:])
+	return Number(math.Round(geohash.Distance(from, to)*100) / 100), cmp.Or(fromErr, toErr)
 }
 
-func pointOf(args []Value) (geohash.Point, bool) {
-	if len(args) == 1 {
-		p, err := document.ParsePoint([]byte(args[0].text))
-		return p, err == nil
+// pointOf converts a text or two numbers. Anything else gives a point from which all distances are NaN.
+func pointOf(args []Value) (geohash.Point, error) {
+	if len(args) == 2 {
+		return geohash.Point{Lon: floatOrNaN(args[0]), Lat: floatOrNaN(args[1])}, nil
 	}
-	longitude, longitudeOK := args[0].Float()
-	latitude, latitudeOK := args[1].Float()
-	return geohash.Point{Lon: longitude, Lat: latitude}, longitudeOK && latitudeOK
+	if args[0].kind != KindText {
+		return geohash.Point{Lat: math.NaN()}, nil
+	}
+	p, err := document.ParsePoint([]byte(args[0].text))
+	if err != nil {
+		return p, reply.Error("Invalid geo string")
+	}
+	return p, nil
 }

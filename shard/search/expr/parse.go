@@ -17,12 +17,14 @@ type parser struct {
 	source   string
 	next     token
 	last     token
+	word     string // the latest token that is not a symbol, which a syntax error quotes
 	operands int
 }
 
 // Parse returns the syntax tree of an expression, which must be bound before it is evaluated.
 func Parse(source string) (*Expr, error) {
-	p := parser{source: source, next: scan(source, 0)}
+	p := parser{source: source}
+	p.advance()
 	e, err := p.expression(0)
 	if err == nil && p.next.kind != endToken {
 		return nil, p.syntaxError()
@@ -32,6 +34,9 @@ func Parse(source string) (*Expr, error) {
 
 func (p *parser) advance() token {
 	p.last, p.next = p.next, scan(p.source, p.next.offset+len(p.next.text))
+	if p.next.isWord() {
+		p.word = strings.TrimPrefix(p.next.text, "@")
+	}
 	return p.last
 }
 
@@ -48,7 +53,7 @@ func (p *parser) syntaxError() error {
 	if t.kind == endToken {
 		t = p.last
 	}
-	return option.Errorf("Syntax error at offset %d near '%s'", t.offset, t.text)
+	return option.Errorf("Syntax error at offset %d near '%s'", t.offset, p.word)
 }
 
 // expression parses operands that are joined by operators of at least the given precedence.
@@ -114,7 +119,10 @@ func (p *parser) parenthesized() (*Expr, error) {
 }
 
 func (p *parser) call(name string) (*Expr, error) {
-	if p.next.text != "(" {
+	switch {
+	case p.next.isWord():
+		return nil, option.Errorf("%v: Unknown symbol '%s'", p.syntaxError(), name)
+	case p.next.text != "(":
 		return nil, option.Errorf("Unknown symbol '%s'", name)
 	}
 	p.advance()

@@ -24,6 +24,8 @@ type token struct {
 	value  Value  // of a literal
 }
 
+func (t *token) isWord() bool { return t.kind != symbolToken && t.kind != endToken }
+
 const (
 	spaces      = " \t\n\v\f\r"
 	punctuation = "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"

@@ -65,6 +65,9 @@ func substring(args []Value) (Value, error) {
 	if args[0].kind != KindText {
 		return Value{}, reply.Error("Invalid type for substr. Expected string")
 	}
+	if math.Trunc(args[1].number) < -float64(len(args[0].text)) {
+		return Text(""), nil
+	}
 	rest := args[0].text[position(args[1].number, len(args[0].text)):]
 	return Text(rest[:position(args[2].number, len(rest))]), nil
 }

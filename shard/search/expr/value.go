@@ -109,15 +109,12 @@ func CloneAll(values []Value) []Value {
 	return clones
 }
 
-// Float returns the number that v is or spells. The empty text counts as 0.
+// Float returns the number that v is or spells.
 func (v Value) Float() (x float64, ok bool) {
 	if v.kind != KindText {
 		return v.number, v.kind == KindNumber
 	}
-	if v.text == "" {
-		return 0, true
-	}
-	return num.ParseFloat([]byte(v.text))
+	return num.ParseFloat([]byte(strings.TrimLeft(v.text, spaces)))
 }
 
 // String returns a text or a number as a reply shows it, and "" for another kind.

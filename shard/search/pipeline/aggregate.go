@@ -69,6 +69,10 @@ func (a *Aggregate) parseOption(b *Builder, s *option.Scanner) error {
 	case "WITHCURSOR":
 		a.Cursor = &CursorOptions{}
 		return a.Cursor.parse(s)
+	case "RETURN", "HIGHLIGHT", "SUMMARIZE":
+		return option.Errorf("%s is not supported on FT.AGGREGATE", keyword)
+	case "NOCONTENT", "WITHSCORES", "WITHSORTKEYS", "WITHPAYLOADS":
+		return option.Unsupported(keyword + " in FT.AGGREGATE")
 	}
 	known, err := b.Parse(keyword, s)
 	if !known {

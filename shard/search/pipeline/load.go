@@ -32,6 +32,11 @@ func (l *load) bind(b *Builder) error {
 	}
 	if l.all && !b.input.hasOthers {
 		b.input.hasOthers, b.input.othersSlot = true, b.input.reserve()
+		for _, c := range b.columns { // The original values replace the normalized ones.
+			if b.input.slots[c.field.Name] == c.slot {
+				b.loadField(c.field.Name, c.field.Name)
+			}
+		}
 	}
 	for s := (&option.Scanner{Args: l.args}); s.Len() > 0; {
 		path, name, err := nextLoaded(s)

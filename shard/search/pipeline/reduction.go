@@ -91,7 +91,7 @@ func (r *reduction) property(b *Builder) (slot int, err error) {
 	}
 	slot, ok := b.resolve(propertyName(arg), true)
 	if !ok {
-		return 0, option.Errorf("Property `%s` not present in document or pipeline", propertyName(arg))
+		return 0, option.Errorf("Property is not present in document or pipeline: `%s`", propertyName(arg))
 	}
 	return slot, nil
 }

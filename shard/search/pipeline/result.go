@@ -30,7 +30,7 @@ func (r *Result) Size() (bytes int) {
 func (r *Result) Take(count, maxBytes int) (page *Result, bytes int) {
 	page = &Result{Total: r.Total, names: r.names}
 	for len(r.Rows) > 0 && len(page.Rows) < count && bytes <= maxBytes {
-		page.Rows, bytes = append(page.Rows, r.Rows[0]), bytes+rowBytes(r.Rows[0])
+		page.Rows, bytes = append(page.Rows, r.Rows[0]), bytes+expr.SizeOf(r.Rows[0])
 		r.Rows[0], r.Rows = nil, r.Rows[1:]
 	}
 	return page, bytes
