@@ -60,11 +60,12 @@ func (s *Scenario) chooseWorkloads() []history.Workload {
 	return append(history.DefaultWorkloads(), history.ModuleWorkloads()...)
 }
 
-// withModules adds a variant of each named scenario, whose clients use only JSON and the probabilistic types.
-func withModules(scenarios []*Scenario, names ...string) []*Scenario {
+// withWorkloads adds a variant of each named scenario, whose name has a prefix and whose clients run only the given
+// workloads.
+func withWorkloads(scenarios []*Scenario, prefix string, workloads []history.Workload, names ...string) []*Scenario {
 	for _, name := range names {
 		s := *scenarios[slices.IndexFunc(scenarios, func(s *Scenario) bool { return s.Name == name })]
-		s.Name, s.workloads = "modules-"+name, history.ModuleWorkloads()
+		s.Name, s.workloads = prefix+name, workloads
 		scenarios = append(scenarios, &s)
 	}
 	return scenarios
@@ -103,13 +104,20 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = withSeries(moduleScenarios,
+var Scenarios = withWorkloads(seriesScenarios, "search-", []history.Workload{history.Search},
+	"healthy-nodes", "crashes", "partitions", "moves", "stalls", "witness", "replication-factor-3", "unreplicated",
+	"coordinator-crashes", "uncommitted-tails", "late-decisions", "in-doubt", "crashes-during-switchovers", "restarts",
+	"power-loss", "blackouts", "splits-and-crashes", "splits-in-doubt", "spread-crashes", "dense-crashes",
+	"gather-changes", "backups-splits-on-disk", "standby-crashes", "standby-moves")
+
+var seriesScenarios = withWorkloads(moduleScenarios, "series-", history.SeriesWorkloads(),
 	"crashes", "partitions", "moves", "in-doubt", "restarts", "blackouts", "splits-and-crashes", "dense-crashes",
 	"backups-splits-on-disk", "standby-crashes")
 
-var moduleScenarios = withModules(
+var moduleScenarios = withWorkloads(
 	slices.Concat(denseScenarios, hotScenarios, gatherScenarios, slowScenarios, starvedScenarios, restartScenarios,
 		fullScenarios),
+	"modules-", history.ModuleWorkloads(),
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
 	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")
 

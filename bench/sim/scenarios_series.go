@@ -12,16 +12,6 @@ import (
 	"github.com/troupedb/troupe/shard/types/timeseries"
 )
 
-// withSeries adds a variant of each named scenario, whose clients use only time series. It must not lose data.
-func withSeries(scenarios []*Scenario, names ...string) []*Scenario {
-	for _, name := range names {
-		s := *scenarios[slices.IndexFunc(scenarios, func(s *Scenario) bool { return s.Name == name })]
-		s.Name, s.workloads = "series-"+name, history.SeriesWorkloads()
-		scenarios = append(scenarios, &s)
-	}
-	return scenarios
-}
-
 // ruleEnds holds, for each role of history.Labels, the samples of each series that has it in a restore point.
 type ruleEnds map[string][][]gorilla.Sample
 

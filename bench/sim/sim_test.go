@@ -68,7 +68,7 @@ var beforeMerge = []string{
 	"failover-spreads", "parallel-repair", "spread-crashes", "blocked-port",
 	// Transactions, pipelines, reads and expiry
 	"lost-homes", "late-decisions", "late-writes", "strict-pipelines", "replaced-functions", "repeated-changes",
-	"crashed-lock-holder", "series-crashes",
+	"crashed-lock-holder", "series-crashes", "search-crashes",
 	// Hot keys and blocked clients
 	"hot-calls-resets", "hot-calls-moves", "hot-queues-partitions", "hot-queues-resets", "late-calls", "late-pops",
 	"waits-on-hung-node", "waits-in-moves", "waits-of-departed-clients", "grouped-resets", "gather-backups",

@@ -41,6 +41,7 @@ type standbyCluster struct {
 	stopReaders context.CancelFunc
 	reads       atomic.Int64 // those that have succeeded
 	sawRule     atomic.Bool  // see readRule
+	sawIndex    atomic.Bool  // see searchAccounts
 }
 
 // startStandby creates a standby with other shards than c has, and injects its faults in the background.
@@ -73,6 +74,9 @@ func (c *cluster) startStandby(splits bool) *standbyCluster {
 		s.readers.Go(func() { s.read(ctx, m) })
 		if slices.Contains(scenario.workloads, history.Labels) {
 			s.readers.Go(func() { s.readRule(ctx, m) })
+		}
+		if slices.Contains(scenario.workloads, history.Search) {
+			s.readers.Go(func() { s.searchAccounts(ctx, m) })
 		}
 	}
 	// A standby without any point loads the newest, whose balances would not add up once the source has lost data.
@@ -134,6 +138,29 @@ const readEntries = 20
 
 func isMissing(v client.Value) bool { return len(v.Text) == 0 }
 
+// searchAccounts checks that searches through one node see the accounts of history.Search whole. The transaction that
+// creates the index also creates the accounts.
+func (s *standbyCluster) searchAccounts(ctx context.Context, m *machine) {
+	client := s.connect(m)
+	defer func() { client.close() }()
+	for ; ctx.Err() == nil; time.Sleep(thinkTime) {
+		created := s.sawIndex.Load()
+		v, err := client.do("FT._LIST")
+		if err == nil && len(v.Elems) > 0 {
+			v, err = client.do(history.AccountsQuery(string(v.Elems[0].Text))...)
+		}
+		switch {
+		case err != nil:
+			client.close()
+			client = s.connect(m)
+		case history.AccountsHold(v):
+			s.sawIndex.Store(true)
+		case created || len(v.Elems) > 0:
+			s.journal.fail(fmt.Errorf("a search at %s saw only a part of the accounts' changes: %v", m, v))
+		}
+	}
+}
+
 // failOver destroys the source, promotes the standby, and checks that it has what a restore would give.
 func (s *standbyCluster) failOver() {
 	ctx, a := context.Background(), archive.New(&s.store.objects)
@@ -164,6 +191,9 @@ func (s *standbyCluster) failOver() {
 func (s *standbyCluster) checkPromotion(a *archive.Archive, last *archive.Manifest, p standby.Promotion) error {
 	if s.reads.Load() == 0 || slices.Contains(s.scenario.workloads, history.Labels) && !s.sawRule.Load() {
 		return errors.New("the standby has served no reads")
+	}
+	if slices.Contains(s.scenario.workloads, history.Search) && !s.sawIndex.Load() {
+		return errors.New("the standby has served no searches")
 	}
 	if _, err := s.command(s.running()[0], "TROUPE", "STANDBY", "COMPARE"); err != nil {
 		return fmt.Errorf("the source's users have not survived the faults: %w", err)
