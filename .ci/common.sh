@@ -60,7 +60,7 @@ install_test_programs() {
 
 # The packages that run under the race detector.
 concurrent_packages=(
-  ./actors/... ./cmd/server ./gateway/... ./shard/engine ./shard/locks ./coordinator
-  ./coordinator/{cluster,dispatch/dispatcher,saga}
+  ./actors/... ./cmd/server ./gateway/... ./shard/{engine,locks,search} ./coordinator
+  ./coordinator/{cluster,dispatch/dispatcher,nodestep,saga}
   ./coordinator/cluster/{consensus/runner,consensus/wal,lifecycle,recovery,replication}
 )

@@ -1,6 +1,9 @@
 package search
 
 import (
+	"fmt"
+
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/search/document"
 	"github.com/troupedb/troupe/shard/search/stored"
@@ -60,6 +63,10 @@ func (sv *savedValues) retain(n *Node, values map[string]savedValue, version txn
 	}
 	for key, v := range values {
 		older := sv.byKey[key]
+		// search.md, invariant 3
+		if invariants.Enabled && len(older) > 0 && older[len(older)-1].replacedAt.After(version) {
+			panic(fmt.Sprintf("search: the version of a key falls to %v", version))
+		}
 		if len(older) > 0 && older[len(older)-1].replacedAt == version { // No search reads between the two changes.
 			continue
 		}

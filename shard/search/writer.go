@@ -1,8 +1,10 @@
 package search
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/txn"
 )
@@ -10,8 +12,9 @@ import (
 // writer holds what a command, an inline transaction or a branch has changed in one source and has not committed yet.
 type writer struct {
 	registration
-	pending changeSet // the changes that the indexes lack
-	exposed changeSet // those that source.Expose has indexed, without their saved values
+	openedAt txn.Version // only the assertions read it
+	pending  changeSet   // the changes that the indexes lack
+	exposed  changeSet   // those that source.Expose has indexed, without their saved values
 	// restartsSearches is set if the indexes cannot show the state before the changes.
 	restartsSearches bool
 }
@@ -71,6 +74,7 @@ func (s *source) currentWriter() *writer {
 	}
 	s.writers[s.ks.Writer] = w
 	if s.isServed() || s.ks.Writer != 0 {
+		w.openedAt = s.node.Versions.Load()
 		s.node.openWriter(&w.registration)
 	}
 	return w
@@ -123,6 +127,10 @@ func (s *source) Commit(id uint64, version txn.Version) {
 		return
 	}
 	defer s.endWriter(id, w)
+	// search.md, invariant 2
+	if invariants.Enabled && w.isOpen() && w.openedAt.Era == version.Era && w.openedAt.After(version) {
+		panic(fmt.Sprintf("search: a writer has opened at %v, and commits at %v", w.openedAt, version))
+	}
 	if w.isOpen() && !w.restartsSearches {
 		s.saved.retain(s.node, w.pending.keys, version)
 	}
