@@ -54,6 +54,7 @@ func (ix *indexer) receive(ctx actor.Context) {
 
 // Tick starts the background work that has become necessary. It should be called about every 100 ms.
 func (n *Node) Tick() {
+	n.tickSaving()
 	if len(n.indexesInNeed()) > 0 {
 		n.indexer.wake()
 	}

@@ -37,8 +37,10 @@ type Node struct {
 	indexer    indexer
 	layout     atomic.Pointer[Layout]
 	savedBytes atomic.Int64 // the size of the saved values of all sources
-	stopped    context.Context
-	stop       context.CancelFunc
+	// ticksOfSaving counts the ticks for which sources still save values, if no search runs in the meantime.
+	ticksOfSaving atomic.Int32
+	stopped       context.Context
+	stop          context.CancelFunc
 
 	mu      sync.Mutex
 	indexes map[string]*sharedIndex // by their encoded definitions

@@ -18,6 +18,7 @@ type pin struct {
 func (n *Node) pin() (*pin, *summary) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.ticksOfSaving.Store(savingTicks)
 	p := &pin{version: n.Versions.Load()}
 	p.element = n.pins.PushBack(p)
 	return p, n.summarizeLocked()

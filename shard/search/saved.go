@@ -17,20 +17,29 @@ const (
 	maxSavedBytes = 64 << 20
 	// savedOverheadBytes is about what retaining a value costs, apart from its content and its key.
 	savedOverheadBytes = 256
+	// savingTicks is how long values are still saved after the last search. From then on writes need no copy, and the
+	// next search starts again if it meets one of them in progress.
+	savingTicks = 3
+	// maxOverhead is the highest ratio of the memory of a stored value to the size of its copy.
+	maxOverhead = 4
 )
 
 // savedValue is the value that a key had before a change. A search that needs one that has not been copied starts
 // again.
 type savedValue struct {
-	document   *document.Document // nil if the value was too large or was no document
+	document   *document.Document // nil if the value has not been copied
 	bytes      int64              // its share of Node.savedBytes
 	replacedAt txn.Version        // set once the change has committed
 }
 
 // save copies the value of a key that is about to change.
 func (s *source) save(k *keyspace.Key) savedValue {
-	doc, ok := stored.Open(s.ks, s.ks.PeekIncludingExpired(k))
-	if !ok {
+	if s.node.ticksOfSaving.Load() == 0 {
+		return savedValue{}
+	}
+	r := s.ks.PeekIncludingExpired(k)
+	doc, ok := stored.Open(s.ks, r)
+	if !ok || s.ks.MemBytes(r) > maxOverhead*maxSavedValueBytes { // Measuring a large hash would take long.
 		return savedValue{}
 	}
 	size := int64(doc.Size())
@@ -39,6 +48,14 @@ func (s *source) save(k *keyspace.Key) savedValue {
 	}
 	s.node.savedBytes.Add(size)
 	return savedValue{document: new(doc.Clone()), bytes: size}
+}
+
+func (n *Node) tickSaving() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.pins.Len() == 0 && n.ticksOfSaving.Load() > 0 {
+		n.ticksOfSaving.Add(-1)
+	}
 }
 
 // savedValues holds the values that committed changes have replaced, for as long as a search may load them.

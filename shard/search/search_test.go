@@ -107,6 +107,24 @@ func TestLargeValueIsNotSaved(t *testing.T) {
 	f.expect(f.begin("hash"), "doc:1 1 2")
 }
 
+func TestWritesAreNotCopiedWithoutSearches(t *testing.T) {
+	f := newFixture(t)
+	f.Do("hset doc:1 n 1")
+	b := f.newBranch()
+	b.run("hset", "doc:1", "n", "2")
+	q := f.newQuery("hash", false)
+	q.onDetach = func() {
+		b.run("hset", "doc:1", "n", "3") // This gives it a version after the search's.
+		b.end(engine.TaskCommit)
+	}
+	if err := q.Begin(); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := q.finish(q.Version()); !errors.Is(err, ErrOutdated) {
+		t.Fatalf("the search found %q with error %v", got, err)
+	}
+}
+
 // fill stores more documents than one step of a backfill indexes, and returns their rows.
 func (f *fixture) fill() (rows []string) {
 	for i := 100; i < 500; i++ {

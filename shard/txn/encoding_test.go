@@ -11,7 +11,7 @@ func sampleMessages() []Message {
 	home, shards := ShardEpoch{Shard: 2, Epoch: 300}, []ShardEpoch{{Shard: 0, Epoch: 1}, {Shard: 3, Epoch: 1 << 40}}
 	a, b := ID{Home: 2, Epoch: 299, Seq: 1 << 50}, ID{Home: 2, Epoch: 300, Seq: 1}
 	return []Message{
-		{Kind: Commit, Home: home, Shards: shards, Txn: a, Saga: 1<<64 - 1, Version: Version{400, 1 << 45}, Relay: true},
+		{Kind: Commit, Home: home, Shards: shards, Txn: a, Saga: 1<<64 - 1, Version: Version{400, 9}, Relay: true},
 		{Kind: Ack, Home: home, Shards: shards, Txn: a, Forwarded: true},
 		{Kind: Ask, Home: home, Shards: shards[:1]},
 		{Kind: Status, Home: home, Shards: shards[:1], Versions: []Version{{400, 7}}, Progress: Progress{
