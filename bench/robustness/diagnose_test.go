@@ -173,6 +173,7 @@ func plantCanaries(n *node) {
 	n.mustDo("FUNCTION", "LOAD", "REPLACE",
 		"#!lua name=canary\nredis.register_function('canary', function() return 'canary' end)")
 	n.mustDo("EVAL", "redis.log(redis.LOG_WARNING, 'canary-script-log')", "0")
+	n.mustDo("FT.CREATE", "canary-index-"+n.name, "PREFIX", "1", "canary", "SCHEMA", "canary", "TAG")
 	n.mustDo("DEBUG", "LOG", "canary-debug-log")
 	for range 200 { // The key becomes a hot key.
 		n.mustDo("SET", "canary-key", "canary-value")

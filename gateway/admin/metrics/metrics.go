@@ -58,17 +58,20 @@ func (r *Registry) Handler() http.Handler {
 		promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }
 
-// errorsMetric is the only metric with a label that clients can choose, because a script can return any error code.
-const errorsMetric = "redis_errors_total"
+// Only these metrics have a label that clients can choose: the code of a script's error, or the name of an index.
+const (
+	errorsMetric      = "redis_errors_total"
+	indexMetricPrefix = "troupe_index_"
+)
 
-// WriteRedacted writes all metrics but errorsMetric in the text format. Its errors do not quote labels either.
+// WriteRedacted writes the metrics whose labels clients cannot choose, in the text format. Its errors quote no labels.
 func (r *Registry) WriteRedacted(w io.Writer) error {
 	families, err := r.gatherer.Gather()
 	if err != nil {
 		return errors.New("some of the node's metrics are invalid")
 	}
 	for _, family := range families {
-		if family.GetName() == errorsMetric {
+		if family.GetName() == errorsMetric || strings.HasPrefix(family.GetName(), indexMetricPrefix) {
 			continue
 		}
 		if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
@@ -134,6 +137,7 @@ func (c *collector) collect(s sink) {
 	c.collectCluster(s)
 	c.collectShards(s)
 	c.collectDisk(s)
+	c.collectIndexes(s)
 	if report := c.Samples.Credentials.Load(); report != nil && report.CertExpiry != 0 {
 		s.emit(gauge, "troupe_certificate_expiry_timestamp_seconds",
 			"Unix time at which the first of the node's certificates and their authorities expires",
@@ -305,4 +309,15 @@ func (c *collector) collectShards(s sink) {
 		}
 	}
 	s.emit(gauge, "troupe_moves_running", "Shards currently moving from this node to another", moving)
+}
+
+// collectIndexes exports the parts of the search indexes that cover the shards that this node serves.
+func (c *collector) collectIndexes(s sink) {
+	for _, x := range c.Info.Indexes() {
+		emit := func(name, help string, value float64) { s.emit(gauge, name, help, value, "index", x.Name) }
+		emit("troupe_index_documents", "Documents in the search index", float64(x.Documents))
+		emit("troupe_index_memory_bytes", "Memory used by the search index", float64(x.Bytes))
+		emit("troupe_index_failures", "Times that a document could not be indexed", float64(x.Failures))
+		emit("troupe_index_backfill_ratio", "Progress of the backfill, or 1 if none is running", x.Progress)
+	}
 }

@@ -44,7 +44,7 @@ var moduleListSpec = command.Spec{
 	Number:     394,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "Lists the built-in module for vector sets",
+	Summary:    "Lists the built-in modules",
 	Complexity: "O(N), where N is the number of modules",
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript,
@@ -121,4 +121,5 @@ func modulesSection(w *infoReport) {
 	for _, m := range command.Modules() {
 		w.field("module", fmt.Sprintf("name=%s,ver=%d", m.Name, m.Version))
 	}
+	writeIndexFields(w)
 }

@@ -146,7 +146,7 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.NodeReport {
 		return n
 	}
 	saves := rp.Saver.Status()
-	n.Vitals, n.Jobs = rp.vitals(&saves), rp.backgroundJobs(&saves)
+	n.Vitals, n.Jobs, n.Indexes = rp.vitals(&saves), rp.backgroundJobs(&saves), rp.Indexes()
 	n.HotKeys, n.Vitals.KeyTime = srv.Metrics.HotKeys.Between(req.since, req.until)
 	if c := srv.Membership.Cluster(); c != nil {
 		n.LastAbort.Move, n.LastAbort.Cause = c.LastAbort()

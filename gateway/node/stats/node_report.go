@@ -19,6 +19,7 @@ type NodeReport struct {
 	MachineMemory  int64    `json:"machine_memory"`  // physical memory of the machine, in bytes
 	BlockedClients int64    `json:"blocked_clients"` // clients waiting in a blocking command
 	Shards         []Shard  `json:"shards"`          // the shards that the node serves
+	Indexes        []Index  `json:"indexes,omitempty"`
 	History        Series   `json:"history"`
 	HotKeys        []HotKey `json:"hot_keys"` // the keys with the largest share of command time
 	Vitals         Vitals   `json:"vitals"`

@@ -57,6 +57,7 @@ func (v *statusView) render(
 	showBackup(t, st, nodes)
 	v.showOverrides(t, st, nodes)
 	showKeyPatterns(t, st)
+	showIndexes(t, nodes)
 	showMoves(t, st)
 	showSplits(t, st, nodes, now)
 	showFailovers(t, st, now)
@@ -127,6 +128,21 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 	}
 	if b.Reason != "" && b.State != stats.BackupBehind && b.State != stats.BackupFenced { // An alert says it then.
 		fmt.Fprintf(w, "Reason: %s\n", b.Reason)
+	}
+}
+
+func showIndexes(w io.Writer, reports []stats.NodeReport) {
+	indexes := stats.SumIndexes(reports)
+	if len(indexes) > 0 {
+		fmt.Fprintln(w, "\nINDEX\tDOCUMENTS\tMEMORY\tFAILURES\tSTATE")
+	}
+	for _, x := range indexes {
+		state := "ready"
+		if x.Progress < 1 {
+			state = fmt.Sprintf("backfill at %d%%", int(100*x.Progress))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", x.Name, cli.FormatCount(x.Documents), cli.FormatBytes(float64(x.Bytes)),
+			cli.FormatCount(x.Failures), state)
 	}
 }
 
