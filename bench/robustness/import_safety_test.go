@@ -28,11 +28,12 @@ func runLines(t *testing.T, addr, lines string) {
 // that checks that the data is intact and that the node accepts writes.
 func startNodeWithData(t *testing.T) (node string, unchanged func()) {
 	node = target.Start(t, target.Options{Args: withDebug}).Addr
-	runLines(t, node, "SET old 1 EX 90000|RPUSH list a b")
+	runLines(t, node, "SET old 1 EX 90000|RPUSH list a b|FT.CREATE idx SCHEMA n NUMERIC")
 	mustDoAt(t, node, "FUNCTION", "LOAD", library)
 	before := fmt.Sprint(contents(t, node))
 	return node, func() {
 		t.Helper()
+		expectReply(t, node, "idx", "FT._LIST")
 		if after := fmt.Sprint(contents(t, node)); after != before {
 			t.Errorf("the node's data changed from\n%s\nto\n%s", before, after)
 		}

@@ -1,4 +1,149 @@
 package robustness
 
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/gateway/resp/client"
+)
+
+// searchIndexes creates indexes with every option that FT.INFO shows.
+const searchIndexes = "FT.CREATE plain SCHEMA t TEXT|FT.CREATE dropped SCHEMA n NUMERIC|" +
+	"FT.CREATE deleted PREFIX 1 old: SCHEMA n NUMERIC|" +
+	"FT.CREATE options PREFIX 2 doc: x LANGUAGE german LANGUAGE_FIELD l SCORE 0.5 SCORE_FIELD s PAYLOAD_FIELD p " +
+	"MAXTEXTFIELDS NOOFFSETS NOFREQS STOPWORDS 2 a b SCHEMA t AS text TEXT WEIGHT 2.5 NOSTEM WITHSUFFIXTRIE " +
+	"INDEXEMPTY INDEXMISSING SORTABLE UNF c TAG SEPARATOR / CASESENSITIVE n NUMERIC SORTABLE NOINDEX g GEO " +
+	"v VECTOR HNSW 10 TYPE FLOAT16 DIM 2 DISTANCE_METRIC IP M 8 EF_CONSTRUCTION 50 INDEXMISSING|" +
+	"FT.CREATE flat SCORE 0 NOFIELDS STOPWORDS 0 SCHEMA f VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
+
+const (
+	searchDocuments = "HSET doc:1 t hello n 1|HSET old:1 n 1|HSET old:2 n text"
+	searchValues    = searchIndexes + "|" + searchDocuments
+	searchJSON      = `FT.CREATE json ON JSON SCHEMA $.c AS c TAG SORTABLE $.n NUMERIC|JSON.SET doc:2 $ {"c":"x"}`
+)
+
 // searchWrites uses every write command of the search module.
-const searchWrites = "FT.CREATE later PREFIX 1 doc: SCHEMA n NUMERIC|FT.DROPINDEX dropped"
+const searchWrites = "FT.CREATE later PREFIX 1 doc: SCHEMA n NUMERIC|FT.DROPINDEX dropped|FT.DROPINDEX deleted DD|" +
+	"MULTI|FT.DROPINDEX plain|HSET doc:3 t x n 3|FT.CREATE plain SCHEMA t TAG|EXEC"
+
+// readIndexes returns the definition and the documents of each index.
+func readIndexes(t *testing.T, addr string) map[string]string {
+	t.Helper()
+	all := map[string]string{}
+	for _, v := range mustDoAt(t, addr, "FT._LIST").Elems {
+		name := string(v.Text)
+		var info map[string]client.Value
+		eventually(t, "the backfill of "+name, func() bool {
+			info = namedFields(mustDoAt(t, addr, "FT.INFO", name))
+			return string(info["indexing"].Text) == "0"
+		})
+		var lines []string
+		for _, part := range []string{"index_options", "index_definition", "attributes", "stopwords_list"} {
+			lines = append(lines, part+" "+quoteReply(info[part]))
+		}
+		for _, key := range mustDoAt(t, addr, "FT.SEARCH", name, "*", "NOCONTENT", "LIMIT", "0", "1000").Elems {
+			lines = append(lines, string(key.Text))
+		}
+		slices.Sort(lines)
+		all[name] = strings.Join(lines, "\n")
+	}
+	return all
+}
+
+// TestImportOfIndexes imports and checks the recorded data of a server with the search module.
+func TestImportOfIndexes(t *testing.T) {
+	t.Parallel()
+	source := loadRecording(t, "search_source.txt", func(addr string) {
+		writeModules(t, addr, searchValues+"|FT.CREATE shapes SCHEMA s GEOSHAPE")
+		readIndexes(t, addr) // DD deletes only what has been indexed.
+	}, func(addr string) {
+		writeModules(t, addr, searchWrites)
+		readIndexes(t, addr)
+	})
+	node, addr := target.Start(t, target.Options{}).Addr, source.listen("") // The node logs warnings.
+	const skipped = `"shapes" is not imported (ERR GEOSHAPE is not supported)`
+	troupeImport(t, node, 0, skipped, "redis://"+addr, "--yes")
+	troupeImport(t, node, 0, skipped, "check")
+	want := readIndexes(t, addr)
+	delete(want, "shapes")
+	expectEntries(t, "live import", readIndexes(t, node), want)
+	troupeImport(t, node, 0, "", "stop", "--yes")
+
+	troupeImport(t, node, 0, "", "redis://"+source.listen("_FT._CREATEIFNX later SCHEMA other TAG"), "--yes")
+	awaitReply(t, node, "other", "FT.INFO", "later")
+	troupeImport(t, node, 1, "the search indexes differ", "check")
+	troupeImport(t, node, 0, "", "stop", "--yes")
+
+	troupeImport(t, node, 0, "Create them again with FT.CREATE", source.saveSnapshot(), "--yes")
+	expectReply(t, node, "hello", "HGET", "doc:1", "t")
+	expectReply(t, node, "*0", "FT._LIST")
+}
+
+// saveSnapshot writes the recorded snapshot to a file, and returns its path.
+func (r *recording) saveSnapshot() string {
+	_, rest, _ := strings.Cut(r.reply(strings.Fields(fullSync)), "$")
+	length, rest, _ := strings.Cut(rest, "\r\n")
+	size, err := strconv.Atoi(length)
+	path := filepath.Join(r.t.TempDir(), "dump.rdb")
+	if err := cmp.Or(err, os.WriteFile(path, []byte(rest[:size]), 0o644)); err != nil {
+		r.t.Fatal(err)
+	}
+	return path
+}
+
+// TestMigrationOfIndexes moves indexes from a server with the search module to a node, with and without PSYNC.
+func TestMigrationOfIndexes(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	for _, rule := range []string{"+psync", "-psync"} {
+		server, node := target.StartRedis8WithModules(t, immediateSync...).Addr, target.Start(t, target.Options{}).Addr
+		runLines(t, server, "CONFIG SET notify-keyspace-events EA|ACL SETUSER importer on >p ~* &* +@all "+rule)
+		writeModules(t, server, searchValues)
+		troupeImport(t, node, 0, "", "redis://importer:p@"+server, "--yes")
+		for _, writes := range []string{"PING", searchWrites, "SELECT 1|FLUSHDB|SELECT 0|" + searchValues} {
+			writeModules(t, server, writes)
+			troupeImport(t, node, 0, "are equal", "check")
+			expectEntries(t, rule, readIndexes(t, node), readIndexes(t, server))
+		}
+		troupeImport(t, node, 0, "Switched", "switch")
+	}
+}
+
+// TestDownstreamIndexes checks that a follower gets all keys without another full sync, and the indexes if it can.
+func TestDownstreamIndexes(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	followers := map[string]startFunc{
+		"Troupe": startNode, "Modules": target.StartRedis8WithModules, "NoModules": target.StartRedis8,
+	}
+	for name, start := range followers {
+		t.Run(name, func(t *testing.T) {
+			follower, node := start(t).Addr, startNode(t).Addr
+			writeModules(t, node, searchValues)
+			replicate(t, follower, node)
+			for _, writes := range []string{
+				"PING", searchWrites, "SELECT 1|FLUSHDB", "SELECT 1|HSET doc:4 t x n 4|SWAPDB 0 1",
+				"MULTI|FT.CREATE brief SCHEMA n NUMERIC|FLUSHALL|" + searchValues + "|EXEC",
+			} {
+				writeModules(t, node, writes+"|WAIT 1 0")
+				if !maps.Equal(fieldsAt(t, follower), fieldsAt(t, node)) {
+					t.Errorf("the keys differ after %.40s", writes)
+				}
+				if name != "NoModules" {
+					expectEntries(t, fmt.Sprintf("%.40s", writes), readIndexes(t, follower), readIndexes(t, node))
+				}
+			}
+			awaitField(t, node, "sync_full", "1")
+			mustDoAt(t, follower, "REPLICAOF", "NO", "ONE")
+		})
+	}
+}

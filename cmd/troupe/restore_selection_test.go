@@ -104,3 +104,28 @@ func TestDryRunKeepsUsersAndSettings(t *testing.T) {
 	target.expect("timeout 0", "CONFIG", "GET", "timeout")
 	target.expectContents("")
 }
+
+func TestRestoreIndexes(t *testing.T) {
+	source, dir := newArchivingNode(t)
+	source.do("FT.CREATE idx SCHEMA n NUMERIC", "FT.CREATE both SCHEMA n NUMERIC", "HSET a n 1", "HSET b n 2")
+	at, file := source.awaitPoint(dir), filepath.Join(t.TempDir(), "dump.rdb")
+	expectText(t, "Saved 2 keys", "restore", dir, "--at", at, "--to", file)
+	target := newTestNode(t, 3, nil)
+	for _, tc := range []struct{ flags, preview, want string }{
+		{"--replace", `Search indexes: would delete 1: "own"`, "both idx"},
+		{"--merge", `Search indexes: would add 1: "idx"`, "both idx own"},
+		{"--db 0 --merge", `Search indexes: would add 1: "idx"`, "both idx own"},
+		{"--match *", "would add 2 keys", "both own"},
+	} {
+		for _, backup := range [][]string{{dir, "--at", at}, {file}} {
+			target.do("FLUSHALL", "SET k v", "FT.CREATE own SCHEMA n NUMERIC", "FT.CREATE both SCHEMA n NUMERIC")
+			args := slices.Concat(backup, strings.Fields(tc.flags))
+			target.restore(tc.preview, append(args, "--dry-run")...)
+			target.restore(" in ", append(args, "--yes")...)
+			target.expect(tc.want, "FT._LIST")
+			for name := range strings.FieldsSeq(tc.want) {
+				target.expect("1 b", "FT.SEARCH", name, "@n:[2 2]", "NOCONTENT", "TIMEOUT", "0")
+			}
+		}
+	}
+}

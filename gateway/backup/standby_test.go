@@ -142,6 +142,34 @@ func TestClientsOfStandby(t *testing.T) {
 	}
 }
 
+func TestStandbyHasIndexes(t *testing.T) {
+	f := newStandbyFixture(t)
+	expect := func(names, matches string) {
+		t.Helper()
+		f.catchUp()
+		f.standby.Expect("FT._LIST", names)
+		f.standby.Expect("FT.SEARCH idx * NOCONTENT TIMEOUT 0", matches)
+	}
+	write := func(lines ...string) {
+		for _, line := range lines {
+			f.source.Expect(line, "+OK")
+		}
+	}
+	f.standby.Expect("FT.CREATE own SCHEMA n NUMERIC", "+OK")
+	write("FT.CREATE idx SCHEMA n NUMERIC", "FT.CREATE old PREFIX 1 a SCHEMA n NUMERIC", "HMSET a n 1")
+	f.start()
+	expect("[+idx +old]", `[:1 "a"]`)
+	f.standby.Match("FT.DROPINDEX idx", "READONLY")
+	write("FT.DROPINDEX old DD", "HMSET b n 1", "FT.CREATE new SCHEMA n NUMERIC")
+	expect("[+idx +new]", `[:1 "b"]`)
+	write("FLUSHALL", "HMSET c n 1", "FT.CREATE idx SCHEMA n TAG")
+	expect("[+idx]", `[:1 "c"]`)
+	f.archived()
+	f.promote("")
+	f.standby.Expect("HSET d n 1", ":1")
+	f.standby.Expect("FT.SEARCH idx @n:{1} NOCONTENT TIMEOUT 0", `[:2 "c" "d"]`)
+}
+
 // TestPromoteAppliesRemainingPoints promotes a standby that has fallen behind.
 func TestPromoteAppliesRemainingPoints(t *testing.T) {
 	f := newStandbyFixture(t)

@@ -61,7 +61,8 @@ func TestAuth(t *testing.T) {
 		`["server" "redis" "version" "8.8.0" "proto" :3 "id" :1025 "mode" "standalone" "role" "master" `+
 			`"modules" [["name" "vectorset" "ver" :1 "path" "" "args" []] `+
 			`["name" "ReJSON" "ver" :80800 "path" "" "args" []] ["name" "bf" "ver" :80800 "path" "" "args" []] `+
-			`["name" "timeseries" "ver" :80800 "path" "" "args" []]]]`)
+			`["name" "timeseries" "ver" :80800 "path" "" "args" []] `+
+			`["name" "search" "ver" :80800 "path" "" "args" []]]]`)
 	c.Expect("GET k", "nil")
 	c.Expect("RESET", "+RESET")
 	c.Expect("GET k", "-NOAUTH Authentication required.")

@@ -25,7 +25,7 @@ var (
 
 // Modules returns all modules.
 func Modules() []*ModuleSpec {
-	return []*ModuleSpec{VectorSetModule, JSONModule, BloomModule, TimeSeriesModule}
+	return []*ModuleSpec{VectorSetModule, JSONModule, BloomModule, TimeSeriesModule, SearchModule}
 }
 
 // searchPrefixes holds what precedes the dot in the names of the search module's commands.

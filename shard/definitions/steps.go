@@ -12,6 +12,7 @@ var Commands = []engine.Command{
 	{Spec: &getSpec, Run: get},
 	{Spec: &patchSpec, Run: patch},
 	{Spec: &exposeSpec, Run: expose},
+	{Spec: &dropSpec, Run: dropDocuments},
 }
 
 func stepSpec(number uint16, name string, arity int, flags command.Flag) command.Spec {
@@ -50,7 +51,7 @@ var patchSpec = stepSpec(902, "~patchdefinitions", 2, command.Write)
 func patch(c *engine.Ctx) {
 	next, err := c.KS.Definitions().Patch(c.Args[1])
 	if err != nil {
-		c.Out.Error(reply.Error("ERR "+err.Error()) + reply.Undone)
+		undoCall(c, err)
 		return
 	}
 	c.KS.SetDefinitions(next)
@@ -66,4 +67,9 @@ func expose(c *engine.Ctx) {
 		c.KS.IndexSource.Expose()
 	}
 	c.Out.OK()
+}
+
+// undoCall replies with an error that rolls back the whole call.
+func undoCall(c *engine.Ctx, err error) {
+	c.Out.Error(reply.Error("ERR " + err.Error() + reply.Undone))
 }

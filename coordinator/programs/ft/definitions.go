@@ -1,6 +1,7 @@
 package ft
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -10,6 +11,9 @@ import (
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/zeebo/xxh3"
 )
+
+// maxIndexes limits the number of indexes, because a write is compared with the prefixes of each.
+const maxIndexes = 1024
 
 // bytesPerElement converts the size of definitions to the elements of saga.Mode.RestartIfLarge.
 const bytesPerElement = 64
@@ -23,13 +27,13 @@ type shardTables struct {
 }
 
 // lockTables locks all shards and finds the newest table. It changes nothing.
-func lockTables(t *saga.Tx) shardTables {
+func lockTables(t *saga.Tx) *shardTables {
 	steps, cmd, args := t.Steps(t.Shards()), t.Find("~definitionstamp"), t.StepArgs(nil)
 	for i := range steps {
 		steps[i] = saga.Step{Cmd: cmd, Args: args, Shard: i}
 	}
 	t.Do(steps)
-	s := shardTables{t: t, stamps: make([]definitions.Stamp, len(steps))}
+	s := &shardTables{t: t, stamps: make([]definitions.Stamp, len(steps))}
 	for i := range steps {
 		s.stamps[i] = definitions.ParseStamp(steps[i].Reply)
 	}
@@ -38,7 +42,7 @@ func lockTables(t *saga.Tx) shardTables {
 }
 
 // fetch returns the table with the given stamp, which some shard must have.
-func (s shardTables) fetch(stamp definitions.Stamp) *keyspace.Definitions {
+func (s *shardTables) fetch(stamp definitions.Stamp) *keyspace.Definitions {
 	if stamp == definitions.StampOf(s.newest) {
 		return s.newest
 	}
@@ -53,8 +57,8 @@ func (s shardTables) fetch(stamp definitions.Stamp) *keyspace.Definitions {
 	return table
 }
 
-// store gives all shards the table next, which must be the newest one or derived from it. s is invalid afterwards.
-func (s shardTables) store(next *keyspace.Definitions) {
+// store gives all shards the table next, which must be the newest one or derived from it.
+func (s *shardTables) store(next *keyspace.Definitions) {
 	var steps []saga.Step
 	patches, cmd, elements := map[definitions.Stamp][][]byte{}, s.t.Find("~patchdefinitions"), 0
 	for shard, stamp := range s.stamps {
@@ -71,6 +75,7 @@ func (s shardTables) store(next *keyspace.Definitions) {
 		s.t.Mode().RestartIfLarge(elements)
 		s.t.Do(steps)
 	}
+	s.newest, s.stamps = next, slices.Repeat([]definitions.Stamp{definitions.StampOf(next)}, len(s.stamps))
 }
 
 // Reconcile takes the lock on all keys, copies the newest table of definitions to the shards that have another one, and
@@ -88,6 +93,9 @@ func Reconcile(t *saga.Tx) *keyspace.Definitions {
 // withIndex gives def an ID, and returns the table with that index. The ID depends on the definition, so that different
 // indexes have different IDs even if a loss of data repeats a generation.
 func withIndex(t *saga.Tx, table *keyspace.Definitions, def *schema.Index) (*keyspace.Definitions, error) {
+	if table.Len() >= maxIndexes {
+		return nil, fmt.Errorf("a cluster can have at most %d search indexes", maxIndexes)
+	}
 	def.ID = xxh3.HashStringSeed(def.Encode(), t.Call.Seed+table.Generation())
 	next := table.With(keyspace.IndexDefinition, def.Name, def.Encode())
 	if next.Size() > keyspace.MaxDefinitionBytes {

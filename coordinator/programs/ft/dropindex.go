@@ -3,10 +3,10 @@ package ft
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
@@ -24,6 +24,7 @@ var dropIndexSpec = command.Spec{
 	Route:      command.RouteBroadcast,
 	Args: []command.Arg{
 		{Name: "index", Type: command.ArgString},
+		{Name: "dd", Type: command.ArgPureToken, Token: "DD", Optional: true},
 	},
 }
 
@@ -54,8 +55,39 @@ func dropIndex(t *saga.Tx) error {
 		if !engine.IsKeyword(t.Args[2], "DD") {
 			return errDropArgument
 		}
-		return option.Unsupported("DD")
+		if err := CheckWrite(t, def); err != nil {
+			return err
+		}
+		t.Mode().RestartIfOnEventLoop()
+		tables.store(tables.newest)
+		dropDocuments(t)
 	}
 	tables.store(tables.newest.Without(keyspace.IndexDefinition, name))
 	return nil
+}
+
+// dropDocuments deletes the keys of the index that the command names. Each round takes one chunk from every shard.
+func dropDocuments(t *saga.Tx) {
+	defer func(db int) { t.DB = db }(t.DB)
+	t.DB = 0
+	cmd, elements := t.Find("~dropdocuments"), num.AppendInt(nil, int64(t.Env().Chunks.PerStep))
+	stepAt := func(shard int, position int64) saga.Step {
+		return saga.Step{Cmd: cmd, Shard: shard, Args: [][]byte{nil, t.Args[1], num.AppendInt(nil, position), elements}}
+	}
+	var steps []saga.Step
+	for shard := range t.Shards() {
+		steps = append(steps, stepAt(shard, 0))
+	}
+	for mark := t.Mark(); len(steps) > 0; t.DropReplies(mark) {
+		t.Do(steps)
+		var unfinished []saga.Step
+		for i := range steps {
+			if next, _ := reply.Parse(steps[i].Reply); next.Int != 0 {
+				unfinished = append(unfinished, stepAt(steps[i].Shard, next.Int))
+			}
+		}
+		steps = unfinished
+		t.Mode().ThrottleLog()
+		t.Mode().Yield()
+	}
 }

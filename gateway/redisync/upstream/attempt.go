@@ -36,6 +36,7 @@ type attempt struct {
 
 	librariesMu sync.Mutex        // held while a link changes libraries and installs their union
 	libraries   []sourceLibraries // in the order of the links
+	indexesMu   sync.Mutex        // held while a link changes the search indexes
 }
 
 // connect inspects the source, and creates a link and a monitor for each of its masters.

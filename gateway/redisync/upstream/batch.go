@@ -23,8 +23,9 @@ const (
 
 // batch is a sequence of commands to execute.
 type batch struct {
-	encoded   []byte     // the commands in RESP, without MULTI, EXEC and FUNCTION
+	encoded   []byte     // the commands in RESP, without MULTI, EXEC, FUNCTION and those that only change an index
 	functions []byte     // the FUNCTION commands in RESP
+	indexes   []byte     // the commands that change search indexes, in RESP
 	ends      []boundary // where the batch may be split: after each EXEC and each command outside a transaction
 }
 
@@ -45,6 +46,7 @@ func (b *batch) assertEach(from, to boundary, violation string, holds func(args 
 type boundary struct {
 	size         int // bytes of batch.encoded
 	functionSize int // bytes of batch.functions
+	indexSize    int // bytes of batch.indexes
 	commands     int
 	transactions int   // completed transactions
 	offset       int64 // bytes of the stream, including skipped commands
@@ -71,7 +73,8 @@ type batchReader struct {
 // that preceded the error. If the input ends inside a command or a transaction, the error is io.ErrUnexpectedEOF.
 func (r *batchReader) next() (*batch, error) {
 	b, pos, inTxn, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
-	if b.encoded, b.functions, b.ends = b.encoded[:0], nil, b.ends[:0]; cap(b.encoded) > maxRetainedBytes {
+	*b = batch{encoded: b.encoded[:0], ends: b.ends[:0]}
+	if cap(b.encoded) > maxRetainedBytes {
 		b.encoded = nil
 	}
 	missingDB := *r.missingDB
@@ -99,12 +102,17 @@ func (r *batchReader) next() (*batch, error) {
 		if err != nil {
 			return b, err
 		}
+		change := indexChangeOf(args[0])
+		if wanted && change != keepsIndexes {
+			b.indexes = append(b.indexes, encoded...)
+			pos.indexSize = len(b.indexes)
+		}
 		switch {
 		case engine.IsKeyword(args[0], "MULTI"):
 			inTxn = true
 		case engine.IsKeyword(args[0], "EXEC"):
 			inTxn, pos.transactions = false, pos.transactions+1
-		case !wanted:
+		case !wanted, change.keepsKeys():
 		case engine.IsKeyword(args[0], "FUNCTION"):
 			b.functions = append(b.functions, encoded...)
 			pos.functionSize = len(b.functions)
@@ -157,7 +165,7 @@ func dependsOnRules(name []byte) bool {
 
 // fill reads more input. inTxn is set if a transaction is in progress.
 func (r *batchReader) fill(inTxn bool) error {
-	if len(r.batch.encoded)+len(r.batch.functions) > maxTxnBytes {
+	if len(r.batch.encoded)+len(r.batch.functions)+len(r.batch.indexes) > maxTxnBytes {
 		return fatalError{fmt.Errorf("a transaction exceeds %d bytes", maxTxnBytes)}
 	}
 	if rest := r.buffer[r.parsed:]; r.parsed > maxRetainedBytes {

@@ -117,7 +117,10 @@ func (c *checker) beginComparison() error {
 			return err
 		}
 	}
-	return c.compareLibraries()
+	if err := c.compareLibraries(); err != nil {
+		return err
+	}
+	return c.compareIndexes()
 }
 
 func (c *checker) connect(ctx context.Context) error {
@@ -154,7 +157,7 @@ func (c *checker) compareLibraries() error {
 			return err
 		}
 	}
-	return c.report(probe{kind: probeLibraries}, diffLibraries)
+	return c.recordDifference(diffLibraries)
 }
 
 // sameLibraries reads the libraries from both sides. For an exact read, each link is paused at its own offset.
@@ -413,14 +416,14 @@ func (c *checker) report(p probe, difference string) error {
 		}
 		return nil
 	}
-	example := difference
-	if p.kind != probeLibraries {
-		if c.differing[p.key] {
-			return nil
-		}
-		c.differing[p.key], c.slots[slot.Of([]byte(p.key))] = true, true
-		example = c.describeKey(p.key, difference)
+	if c.differing[p.key] {
+		return nil
 	}
+	c.differing[p.key], c.slots[slot.Of([]byte(p.key))] = true, true
+	return c.recordDifference(c.describeKey(p.key, difference))
+}
+
+func (c *checker) recordDifference(example string) error {
 	c.result.Differences++
 	if len(c.result.Examples) < maxExamples {
 		c.result.Examples = append(c.result.Examples, example)

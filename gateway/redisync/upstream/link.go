@@ -85,7 +85,7 @@ func (l *masterLink) receive() (err error) {
 	var ctx context.Context
 	ctx, l.stopKeepAlive = context.WithCancel(l.ctx)
 	go s.keepAlive(ctx)
-	return nil
+	return l.stageIndexes()
 }
 
 // checkLayout returns an error if the master no longer agrees with the layout from the start of the attempt.
@@ -211,6 +211,8 @@ func (l *masterLink) shouldApply(args [][]byte) (bool, error) {
 		return false, nil
 	case isCommand("CLUSTER"), isCommand("TRIMSLOTS"): // These are steps of an atomic slot migration.
 		return false, errResharding
+	case indexChangeOf(args[0]).keepsKeys():
+		return true, nil
 	case !l.ownsKeys(args):
 		return false, nil
 	case len(l.links) == 1: // The remaining cases concern only a source with several masters.
@@ -243,6 +245,9 @@ func (l *masterLink) apply(b *batch) error {
 			return err
 		}
 		if err := l.applyFunctions(b.functions[applied.functionSize:rest[n-1].functionSize]); err != nil {
+			return err
+		}
+		if err := l.applyIndexChanges(b.indexes[applied.indexSize:rest[n-1].indexSize]); err != nil {
 			return err
 		}
 		applied, rest = rest[n-1], rest[n:]

@@ -34,6 +34,7 @@ const (
 	diffFieldExpiry = "has a field with a different expiry"
 	diffUnlisted    = "is a vector set, which can be compared only with Redis 8.4 or later"
 	diffLibraries   = "the function libraries differ"
+	diffIndexes     = "the search indexes differ"
 )
 
 // The differences that an import cannot avoid. A check reports them as warnings, which do not prevent a switch.

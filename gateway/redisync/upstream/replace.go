@@ -6,10 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
@@ -40,11 +39,12 @@ type replacement struct {
 	cancel   context.CancelCauseFunc
 	source   dataSource
 	sizes    catalog.SlotSizes  // of the received data
+	indexes  indexSet           // likewise
 	previous *snapshot.Snapshot // the existing data, for as long as a rollback may need it
 }
 
 func newReplacement(j *job) *replacement {
-	r := &replacement{job: j}
+	r := &replacement{job: j, indexes: indexSet{}}
 	r.ctx, r.cancel = context.WithCancelCause(j.ctx)
 	if j.upload != nil {
 		r.source = &uploadSource{job: j}
@@ -61,6 +61,9 @@ func (r *replacement) receive() error {
 	}
 	if err := r.checkRoom(parts); err != nil {
 		return err
+	}
+	for _, p := range parts {
+		maps.Copy(r.indexes, p.indexes)
 	}
 	r.job.reportStaged(parts)
 	return nil
@@ -79,7 +82,7 @@ func (r *replacement) preserve() (err error) {
 	return nil
 }
 
-// load deletes all keys and function libraries, and then loads the received ones.
+// load deletes all keys, indexes and function libraries, and then loads the received ones.
 func (r *replacement) load() error {
 	j := r.job
 	j.updateStatus(func(s *Status) {
@@ -89,6 +92,9 @@ func (r *replacement) load() error {
 	})
 	losses := lossMarker(j.Server)
 	if err := j.flushAll(nil); err != nil {
+		return err
+	}
+	if err := j.setIndexes(r.indexes); err != nil {
 		return err
 	}
 	if j.upload != nil {
@@ -138,6 +144,8 @@ type stagedData struct {
 	sizes     catalog.SlotSizes // a low estimate
 	modules   []string          // Redis modules whose auxiliary (non-key) data is skipped
 	libraries []sourceLibraries // of each snapshot
+	indexes   indexSet
+	skipped   []string // see indexSet.addMaster
 }
 
 func newStagedData(j *job) (*stagedData, error) {
@@ -145,7 +153,7 @@ func newStagedData(j *job) (*stagedData, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary file for the imported data: %w", err)
 	}
-	return &stagedData{job: j, file: file}, nil
+	return &stagedData{job: j, file: file, indexes: indexSet{}}, nil
 }
 
 func (s *stagedData) close() { s.file.Close() }
@@ -173,6 +181,9 @@ func (s *stagedData) verify(origin string, in io.Reader, skip skipFunc) (*rdb.Su
 	if dump.PartialSlots(sum) != nil {
 		return nil, errPartialSnapshot
 	}
+	if err := s.indexes.addTable(sum.Definitions); err != nil {
+		return nil, fatalError{err}
+	}
 	s.keys += sum.Keys
 	s.modules = append(s.modules, sum.SkippedModules...)
 	set, err := s.job.compileLibraries(sum.Libraries)
@@ -187,20 +198,25 @@ func (s *stagedData) verify(origin string, in io.Reader, skip skipFunc) (*rdb.Su
 // reportStaged reports what has been verified, and what will be skipped.
 func (j *job) reportStaged(parts []*stagedData) {
 	var keys int
-	var modules []string
+	var skipped []string
 	for _, p := range parts {
-		keys, modules = keys+p.keys, append(modules, p.modules...)
+		keys, skipped = keys+p.keys, append(skipped, p.skipped...)
+		for _, module := range p.modules {
+			skipped = append(skipped, describeSkippedModule(module))
+		}
 	}
-	slices.Sort(modules)
-	if len(modules) > 0 {
-		names := strings.Join(slices.Compact(modules), ", ")
-		j.Log.Warn("module data outside of keys is not imported", "modules", names)
-		j.updateStatus(func(s *Status) {
-			s.Skipped = "Data that modules keep outside of keys, such as index definitions, is not imported: " +
-				names + "."
-		})
+	if len(skipped) > 0 {
+		j.Log.Warn("module data outside of keys is not imported", "skipped", joinDistinct(skipped))
 	}
+	j.updateStatus(func(s *Status) { s.Skipped = joinDistinct(skipped) })
 	j.Log.Info("import data verified", "source", j.record.Address(), "keys", keys)
+}
+
+func describeSkippedModule(name string) string {
+	if name == rdb.SearchModuleData {
+		return rdb.SearchModuleAdvice
+	}
+	return "Data that a module keeps outside of keys is not imported: " + name + "."
 }
 
 // confirmKeyCount fails unless the cluster holds as many keys as were loaded. The cluster holds fewer if the source
@@ -256,7 +272,14 @@ func (j *job) restore(previous *snapshot.Snapshot) error {
 	if err := j.flushAll(previous.Libraries); err != nil {
 		return err
 	}
-	return j.loadSnapshot(ctx, previous)
+	if err := j.loadSnapshot(ctx, previous); err != nil {
+		return err
+	}
+	indexes := indexSet{}
+	if err := indexes.addTable(previous.Definitions); err != nil {
+		return err
+	}
+	return j.setIndexes(indexes)
 }
 
 // loadSnapshot is loadKeys for a snapshot that was taken of this cluster. It skips the maxmemory check, because the

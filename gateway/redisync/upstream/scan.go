@@ -85,6 +85,10 @@ func (s *scanner) receive() (err error) {
 	if err != nil {
 		return err
 	}
+	s.staged.skipped, err = s.staged.indexes.addMaster(conn)
+	if err != nil {
+		return err
+	}
 	if err := s.startListening(); err != nil {
 		return err
 	}

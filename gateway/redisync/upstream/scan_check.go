@@ -150,7 +150,7 @@ func (a *attempt) switchAfterComparison(ctx context.Context) error {
 	return nil
 }
 
-// prepareRepair brings the function libraries up to date, because a change to them sends no notification.
+// prepareRepair updates the function libraries and the indexes, because a change to them sends no notification.
 func (c *checker) prepareRepair() error {
 	for i, l := range c.links {
 		l.scanner.changes.update(func(n *notificationState) { n.lost, n.full = false, false })
@@ -163,6 +163,10 @@ func (c *checker) prepareRepair() error {
 		}
 		c.libraries[i] = libraries
 	}
+	indexes, _, err := c.sourceIndexes()
+	if err != nil {
+		return err
+	}
 	s := c.links[0].scanner
 	s.copying.Lock()
 	defer s.copying.Unlock()
@@ -170,6 +174,9 @@ func (c *checker) prepareRepair() error {
 		return err
 	}
 	c.job.updateStatus(c.describeNotifications)
+	if err := c.job.setIndexes(indexes); err != nil {
+		return err
+	}
 	return s.recordIfFull(s.applier.installLibraries(c.libraries))
 }
 

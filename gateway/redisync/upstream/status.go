@@ -74,11 +74,12 @@ type Check struct {
 	Problem     string   `json:"problem,omitempty"` // why the check could not finish
 	Keys        int64    `json:"keys"`              // source keys compared
 	ClusterKeys int64    `json:"cluster_keys"`      // the cluster's keys that were then looked up at the source
-	Differences int64    `json:"differences"`       // differing keys; the function libraries count as one
+	Differences int64    `json:"differences"`       // differing keys; the libraries and the indexes count as one each
 	Copied      int64    `json:"copied,omitempty"`  // keys that were out of date and were copied again, without PSYNC
 	Slots       int      `json:"slots"`             // slots with differing keys
 	Partial     bool     `json:"partial,omitempty"` // the check stopped early, because too many keys differ
 	Examples    []string `json:"examples,omitempty"`
+	Skipped     string   `json:"skipped,omitempty"` // describes the search indexes that cannot be imported
 	// Tolerated counts the keys whose difference an import cannot avoid. They are not included in Differences, and do
 	// not prevent a switch.
 	Tolerated         int64    `json:"tolerated,omitempty"`

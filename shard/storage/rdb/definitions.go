@@ -24,7 +24,7 @@ func (r *reader) readDefinitions(encoded []byte) {
 }
 
 // SearchModuleData is the element of Summary.SkippedModules that stands for the indexes of Redis's search module.
-const SearchModuleData = "scdtype00"
+const SearchModuleData = "ft_index0"
 
 // SearchModuleAdvice tells an operator about a file with SearchModuleData.
 const SearchModuleAdvice = "Search indexes cannot be read from a file that Redis has written. Create them again " +

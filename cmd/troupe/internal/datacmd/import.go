@@ -466,6 +466,9 @@ func (r *importRun) compare(args ...string) (upstream.Status, error) {
 }
 
 func (r *importRun) printPassedCheck(c *upstream.Check) {
+	if c.Skipped != "" {
+		r.printf("Warning: %s", c.Skipped)
+	}
 	if c.Tolerated == 0 {
 		r.printf("All %s keys are equal, including values and expiries.", cli.FormatCount(c.Keys))
 		return
