@@ -246,6 +246,14 @@ func (t *InlineTxn) journal(shard int) *keyspace.Journal {
 // Stored returns the number of bytes that the steps have added to the data, which Commit has to log.
 func (t *InlineTxn) Stored() int64 { return t.stored }
 
+// IndexingWork estimates the elements that Commit has to index.
+func (t *InlineTxn) IndexingWork() (elements int) {
+	for i := 0; t.writes && i < len(t.held); i++ {
+		elements += t.held[i].engine.IndexingWork(0)
+	}
+	return elements
+}
+
 // StepEach runs a read-only command on each of several keys of a shard; see engine.Engine.StepEach. It returns false,
 // without any effect, if a saga has locked one of the keys.
 func (t *InlineTxn) StepEach(shard int, r *engine.Request, names argbuf.Packed) (ran bool) {

@@ -255,6 +255,9 @@ func (r *Runner) run(call *Call) (ok bool) {
 	t.LimitReply(call.Out)
 	r.env.registry.programs[call.Cmd.ID](t)
 	checkLimit(call.Out)
+	if !r.hasWaiters && r.txn.IndexingWork() > engine.InlineElements {
+		panic(escalate{})
+	}
 	call.Out.EndLimit()
 	r.committed = true
 	r.countLinked(call)

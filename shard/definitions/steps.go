@@ -64,6 +64,9 @@ var exposeSpec = stepSpec(935, "~exposechanges", 1, command.ReadOnly)
 
 func expose(c *engine.Ctx) {
 	if c.KS.Indexed {
+		if c.ExceedsBudget(c.KS.IndexSource.CommitWork(c.KS.Writer)) {
+			return
+		}
 		c.KS.IndexSource.Expose()
 	}
 	c.Out.OK()

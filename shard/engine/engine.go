@@ -284,6 +284,10 @@ func (e *Engine) run(r *Request) {
 	} else {
 		c.Key = keyspace.Key{DB: uint8(r.DB)}
 	}
+	if e.KS.Indexed && e.indexingExceedsBudget(r, &c.Key) {
+		e.abandoned = true
+		return
+	}
 	metered := !r.Client.Unmetered
 	if metered {
 		e.Commands++

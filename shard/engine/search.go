@@ -3,6 +3,9 @@ package engine
 import (
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
@@ -32,6 +35,20 @@ func (c *VersionCounter) Raise(v txn.Version) {
 
 // Version returns the value of the node's VersionCounter.
 func (e *Engine) Version() txn.Version { return e.outbox.versions.Load() }
+
+// indexingExceedsBudget reports whether a write must be abandoned, because indexing its key would take too long.
+func (e *Engine) indexingExceedsBudget(r *Request, k *keyspace.Key) bool {
+	return r.MaxElements > 0 && r.Key > 0 && r.Cmd.Flags&command.Write != 0 && !e.KS.Journaling() &&
+		e.KS.IndexSource.KeyWork(k, argbuf.Size(r.Args)) > InlineElements
+}
+
+// IndexingWork estimates the elements that the commit of a saga has to index. Saga 0 is an inline transaction.
+func (e *Engine) IndexingWork(saga SagaID) int {
+	if !e.KS.Indexed {
+		return 0
+	}
+	return e.KS.IndexSource.CommitWork(uint64(saga))
+}
 
 // indexChanges indexes the logged changes that belong to no branch. That must precede their replies, because a search
 // that follows a reply raises the counter.

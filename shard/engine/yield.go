@@ -89,8 +89,8 @@ func (e *Engine) yieldTask(b *branch, t *Task, firstByte, firstEnd int) {
 	e.yielded.schedule()
 }
 
-// TooSlowHere reports whether a task must be handled on the shard's own goroutine, because it locks, unlocks or undoes
-// too much. That work cannot yield.
+// TooSlowHere reports whether a task must be handled on the shard's own goroutine, because it locks, unlocks, indexes
+// or undoes too much. That work cannot yield.
 func (e *Engine) TooSlowHere(t *Task) bool {
 	const elementsPerKey = 8 // One request can have tasks for many shards.
 	keys, saga := len(t.Steps)+len(t.Locks), t.Saga
@@ -99,7 +99,7 @@ func (e *Engine) TooSlowHere(t *Task) bool {
 	}
 	if ends := t.Kind != TaskRun || !t.Txn.IsZero(); ends && t.Kind < TaskBegin && saga != 0 {
 		if b := e.branches.live.Get(saga); b != nil {
-			keys += b.time.locks + b.journal.Len()
+			keys += b.time.locks + b.journal.Len() + e.IndexingWork(saga)
 		}
 	}
 	if keys*elementsPerKey <= InlineElements {

@@ -16,6 +16,10 @@ type IndexSource interface {
 	// Commit and Abort end the changes of a writer (see Keyspace.Writer), which must have been logged or rolled back.
 	Commit(writer uint64, version txn.Version)
 	Abort(writer uint64)
+	// KeyWork estimates the work of indexing a key once it has grown by the given number of bytes, and CommitWork that
+	// of a writer's Commit. The unit is that of engine.Request.MaxElements.
+	KeyWork(k *Key, addedBytes int) int
+	CommitWork(writer uint64) int
 	// Expose indexes the uncommitted changes of the current writer, which must have locked all keys, so that it can
 	// search them.
 	Expose()

@@ -17,9 +17,10 @@ const (
 	visitBytes        = 8
 	// backfillScanKeys is about the number of keys after which a step checks its limit.
 	backfillScanKeys = 4
-	// smallSourceKeys is the number of keys up to which the first step is taken at once, so that a new index on little
-	// data needs no time.
-	smallSourceKeys = 16
+	// smallSourceKeys and smallSourceBytes limit the size of a source whose first step is taken at once, so that a new
+	// index on little data needs no time.
+	smallSourceKeys  = 64
+	smallSourceBytes = 64 << 10
 	// backfillWait is how long a search outside a transaction waits for a backfill.
 	backfillWait = 5 * time.Second
 )
@@ -40,8 +41,9 @@ func (s *source) Backfill() (hasMore bool) {
 // startBackfills does as much of the backfills as a commit has time for. If the writer has written all keys, that is
 // all of them, because it would also have indexed them if the definitions had existed before.
 func (s *source) startBackfills(hasWrittenAll bool) {
+	isSmall := s.ks.Len(0)*len(s.parts) <= smallSourceKeys && s.ks.Arena.Footprint() <= smallSourceBytes
 	for _, p := range s.parts {
-		for more := hasWrittenAll || s.ks.Len(0) <= smallSourceKeys; more && !p.complete; {
+		for more := hasWrittenAll || isSmall; more && !p.complete; {
 			more = p.backfill() && hasWrittenAll
 		}
 	}

@@ -238,6 +238,9 @@ func (s *Search) takeView() error {
 func (s *Search) applyPosted() error {
 	x := s.index
 	for posted := x.queue.posted.Load(); x.queue.taken.Load() < posted; {
+		if x.queue.size() > maxInlineUpdateBytes {
+			s.caller.Detach()
+		}
 		s.acquire(x.mu.TryLock, x.mu.Lock)
 		x.applyPosted(sliceBytes)
 		x.mu.Unlock()

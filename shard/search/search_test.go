@@ -1,6 +1,7 @@
 package search
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/index"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/replay"
@@ -252,4 +254,29 @@ func TestWritesDoNotWaitForReaders(t *testing.T) {
 	}
 	f.expect(f.begin("hash"), rows...)
 	f.expect(q)
+}
+
+func TestLargeDocumentsLeaveTheEventLoop(t *testing.T) {
+	f, large := newFixture(t), strings.Repeat("word ", 200_000)
+	f.DoArgs("hset", "doc:large", "t", large)
+	f.DoArgs("rpush", "doc:list", large)
+	for command, want := range map[string]bool{
+		"hset|doc:large|n|1": true, "hset|doc:new|t|" + large: true,
+		"hset|doc:small|n|1": false, "hset|other|t|" + large: false,
+		"hget|doc:large|n": false, "rpush|doc:list|a": false,
+	} {
+		args := bytes.Split([]byte(command), []byte("|"))
+		abandoned := f.Engine.Handle(&engine.Request{
+			Cmd: f.Table.Lookup(args[0]), Args: args, Key: 1, Slot: slot.Of(args[1]), Now: f.Now,
+			Out: &reply.Writer{Proto: reply.RESP2}, MaxElements: engine.InlineElements,
+		})
+		if abandoned != want {
+			t.Errorf("%.30s: abandoned is %t", command, abandoned)
+		}
+	}
+	b := f.newBranch()
+	b.run("hset", "doc:large", "n", "1")
+	if work := f.Engine.IndexingWork(b.saga); work <= engine.InlineElements {
+		t.Errorf("the work of the commit is %d", work)
+	}
 }

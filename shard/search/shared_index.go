@@ -14,6 +14,8 @@ import (
 const (
 	// maxPostedBytes is the size of the posted updates of one index from which a source waits for them to be applied.
 	maxPostedBytes = 16 << 20
+	// maxInlineUpdateBytes limits the size of the updates that an event loop applies at once.
+	maxInlineUpdateBytes = 256 << 10
 	// maxRetainedBytes limits the size of the changes that one index retains for searches, which start again if they
 	// would need more.
 	maxRetainedBytes = 64 << 20
@@ -119,6 +121,12 @@ type updateQueue struct {
 
 func (q *updateQueue) isEmpty() bool { return q.taken.Load() == q.posted.Load() }
 
+func (q *updateQueue) size() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.bytes
+}
+
 func (q *updateQueue) push(u *update) (isFull bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -136,9 +144,9 @@ func (q *updateQueue) pop() (u update) {
 	return u
 }
 
-// post applies an update at once if the index is idle, and otherwise leaves it to the indexer.
+// post applies an update at once if it is small and the index is idle, and otherwise leaves it to the indexer.
 func (x *sharedIndex) post(u update) {
-	if x.queue.isEmpty() && x.mu.TryLock() {
+	if u.bytes <= maxInlineUpdateBytes && x.queue.isEmpty() && x.mu.TryLock() {
 		x.apply(&u)
 		x.mu.Unlock()
 		x.needsUpkeep.Store(true)
