@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/load/report"
+	"github.com/troupedb/troupe/bench/load/search"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
 )
@@ -28,6 +29,7 @@ const (
 	allScripts   = "scripts"    // the workloads of Lua scripts
 	allSeries    = "timeseries" // the workloads of time series
 	allHotKeys   = "hot"        // the hot-key workloads
+	allSearch    = "search"     // the workloads of the FT commands
 )
 
 // Kinds of peers. In this package, a peer is a server that the target is compared with. It is written as KIND=PATH,
@@ -124,15 +126,15 @@ type Config struct {
 	TargetPID int
 
 	// Workloads lists the workloads to run. Each element is a name returned by the Workloads function, "all" for the
-	// standard suite, or one of the groups "types", "commands", "scripts", "timeseries" and "hot". The memory workloads
-	// "fill" and "idle" always run first, and the hot-key workloads last.
+	// standard suite, or one of the groups "types", "commands", "scripts", "timeseries", "hot" and "search". The memory
+	// workloads "fill" and "idle" always run first, and the hot-key and search workloads last.
 	Workloads []string
 	// Commands lists single-command workloads in the syntax of workload.Custom. They run after Workloads.
 	Commands []string
-	// Apps lists the paths of programs that run a job queue, as hotkey.App describes. They run last.
+	// Apps lists the paths of programs that run a job queue, as hotkey.App describes. They count as hot-key workloads.
 	Apps []string
 	// Pipelines lists the pipeline depths, that is, how many requests are sent before replies are read. Every workload
-	// runs at every depth, except that the hot-key workloads do not pipeline.
+	// runs at every depth, except that the hot-key and search workloads do not pipeline.
 	Pipelines []int
 	// Keys is the number of distinct keys, fields or members.
 	Keys int
@@ -148,6 +150,8 @@ type Config struct {
 	Skew float64
 	// Seed makes keys and values reproducible.
 	Seed uint64
+	// Search chooses the documents of the search workloads.
+	Search search.Options
 
 	// Rounds is the number of measured rounds for each workload and pipeline depth.
 	Rounds int
@@ -166,6 +170,8 @@ type Config struct {
 	Peers []string
 	// PeerReplicas is the number of replicas of each primary in a PeerReplicated or a PeerCluster.
 	PeerReplicas int
+	// PeerModules lists the absolute paths of the modules that a PeerRedis loads.
+	PeerModules []string
 
 	// FillKeys is the number of 16-byte keys that "fill" writes, and FillValueSize is the size of their values in
 	// bytes.
@@ -207,6 +213,7 @@ func DefaultConfig() Config {
 		Clients:       50,
 		Threads:       1,
 		Seed:          1,
+		Search:        search.Options{Documents: 120_000, Vectors: 10_000},
 		Rounds:        3,
 		Warmup:        1,
 		Duration:      500 * time.Millisecond,
@@ -222,13 +229,13 @@ func DefaultConfig() Config {
 // Workloads returns the names of all individual workloads that Config.Workloads accepts.
 func Workloads() []string {
 	return slices.Concat(workload.Names(), workload.TypeNames(), workload.CommandNames(), workload.ScriptNames(),
-		workload.TimeSeriesNames(), hotKeyNames(), []string{MemoryFill, MemoryIdle})
+		workload.TimeSeriesNames(), hotKeyNames(), searchNames(), []string{MemoryFill, MemoryIdle})
 }
 
 // Validate returns all problems with the configuration. Each error names the flag and the values that it accepts.
 func (c *Config) Validate() error {
 	return errors.Join(c.validateTarget(), c.validatePeers(), c.validateLoad(), c.validateRounds(), c.validateWatch(),
-		c.validateMemory(), c.validateHotKeys(), c.validateNetwork())
+		c.validateMemory(), c.validateHotKeys(), c.validateSearch(), c.validateNetwork())
 }
 
 func (c *Config) validateNetwork() error {
@@ -377,9 +384,9 @@ func (c *Config) validateLoad() error {
 			errs = append(errs, fmt.Errorf("--command: %w", err))
 		}
 	}
-	known := append(Workloads(), allWorkloads, allTypes, allCommands, allScripts, allSeries, allHotKeys)
+	known := append(Workloads(), allWorkloads, allTypes, allCommands, allScripts, allSeries, allHotKeys, allSearch)
 	for _, name := range c.Workloads {
-		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
+		if !containsFold(known, name) {
 			errs = append(errs, fmt.Errorf("--workloads %q: expected any of %s", name, strings.Join(known, ", ")))
 		}
 	}
@@ -423,7 +430,7 @@ func (c *Config) validateMemory() error {
 }
 
 // plan returns the timed workloads in the given order without duplicates, and reports which memory workloads were
-// requested. It leaves out the hot-key workloads.
+// requested. It leaves out the hot-key and search workloads.
 func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, idle bool, err error) {
 	var names []string
 	for _, name := range c.Workloads {
@@ -440,7 +447,7 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 			names = append(names, workload.ScriptNames()...)
 		case allSeries:
 			names = append(names, workload.TimeSeriesNames()...)
-		case allHotKeys:
+		case allHotKeys, allSearch:
 		case MemoryFill:
 			fill = true
 		case MemoryIdle:
@@ -450,7 +457,7 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 		}
 	}
 	for i, name := range names {
-		if slices.Contains(names[:i], name) || slices.Contains(hotKeyNames(), name) {
+		if slices.Contains(names[:i], name) || containsFold(append(hotKeyNames(), searchNames()...), name) {
 			continue
 		}
 		w, err := workload.ByName(name, shape)

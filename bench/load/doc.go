@@ -11,7 +11,7 @@
 // for observing a cluster during an event such as a failover.
 //
 // The subpackages are workload (what is sent), drive (how it is sent), target (the servers and their processes) and
-// report (output), as well as hotkey (workloads with contention) and delay (added network latency). This package
-// validates the configuration and orchestrates the run. The subpackage loops and the command bench/scale are built from
-// the same parts.
+// report (output), as well as hotkey (workloads with contention), search (workloads with indexes) and delay (added
+// network latency). This package validates the configuration and orchestrates the run. The subpackage loops and the
+// command bench/scale are built from the same parts.
 package load

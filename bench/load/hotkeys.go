@@ -43,15 +43,23 @@ func (c *Config) hotKeyWorkloads() (selected []hotkey.Workload) {
 	return selected
 }
 
-func (c *Config) validateHotKeys() error {
+// requireOrdinaryClients checks the options for a workload whose clients know nothing about slots.
+func (c *Config) requireOrdinaryClients(name string) error {
 	hasCluster := slices.ContainsFunc(c.Peers, func(peer string) bool {
 		kind, _, _ := parsePeer(peer)
 		return kind == PeerCluster
 	})
+	if c.SlotAware || hasCluster || c.WatchLatency {
+		return fmt.Errorf("%s runs in rounds with ordinary clients, and cannot be combined with "+
+			"--slot-aware, --peer cluster or --watch-latency", name)
+	}
+	return nil
+}
+
+func (c *Config) validateHotKeys() error {
 	var errs []error
-	if hot := c.hotKeyWorkloads(); len(hot) > 0 && (c.SlotAware || hasCluster || c.WatchLatency) {
-		errs = append(errs, fmt.Errorf("%s runs in rounds with ordinary clients, and cannot be combined with "+
-			"--slot-aware, --peer cluster or --watch-latency", hot[0].Name))
+	if hot := c.hotKeyWorkloads(); len(hot) > 0 {
+		errs = append(errs, c.requireOrdinaryClients(hot[0].Name))
 	}
 	if len(c.Apps) > 0 && c.TargetNodes == 0 {
 		errs = append(errs, errors.New("--app requires --target-cluster, because an application leaves keys behind"))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/load/report"
+	"github.com/troupedb/troupe/bench/load/search"
 	"github.com/troupedb/troupe/bench/load/target"
 )
 
@@ -187,7 +188,7 @@ func (r *run) startPeer(ctx context.Context, peer string) (err error) {
 	s := &side{tls: c.Launch.TLS, hashTags: c.HashTags}
 	switch kind {
 	case PeerRedis:
-		s.started, err = target.StartPeer(ctx, peer, binary, maxClients, s.tls)
+		s.started, err = target.StartPeer(ctx, peer, binary, maxClients, s.tls, c.PeerModules...)
 	case PeerReplicated:
 		s.started, err = target.StartReplicatedPeer(ctx, peer, binary, c.PeerReplicas, maxClients, s.tls)
 	case PeerCluster:
@@ -298,7 +299,7 @@ func (r *run) runAll(ctx context.Context) error {
 		estimate = 0
 	}
 	hot := r.cfg.hotKeyWorkloads()
-	r.progress.plan(len(timed)*len(r.cfg.Pipelines)+len(hot), estimate)
+	r.progress.plan(len(timed)*len(r.cfg.Pipelines)+len(hot)+len(r.cfg.searchWorkloads(search.Suites()...)), estimate)
 	for _, w := range timed {
 		if err := r.runWorkload(ctx, w); err != nil {
 			return err
@@ -306,6 +307,11 @@ func (r *run) runAll(ctx context.Context) error {
 	}
 	for _, w := range hot {
 		if err := r.runHotKeys(ctx, w); err != nil {
+			return err
+		}
+	}
+	for _, suite := range search.Suites() {
+		if err := r.runSearch(ctx, suite); err != nil {
 			return err
 		}
 	}

@@ -80,7 +80,14 @@ type Round struct {
 // Side holds the results of the target or of one peer in one row.
 type Side struct {
 	Rounds []Round `json:"rounds"`
-	Median Round   `json:"median"` // the median of each field, computed independently
+	Median Round   `json:"median"`           // the median of each field, computed independently
+	Search *Search `json:"search,omitempty"` // only for a search workload
+}
+
+// Search describes the results of a search workload. A value that does not apply is 0.
+type Search struct {
+	Matches float64 `json:"matches,omitempty"` // the mean for a query
+	Recall  float64 `json:"recall,omitempty"`  // the share of the nearest vectors that were found
 }
 
 // Row holds the results of one workload at one pipeline depth. A request counts as one command, even if it is an MSET
@@ -113,7 +120,7 @@ type Ratios struct {
 
 // Memory is one memory measurement: the cost of Count keys or connections.
 type Memory struct {
-	Kind   string          `json:"kind"` // fill or idle
+	Kind   string          `json:"kind"` // fill, idle, or text or vector for an index
 	Count  int             `json:"count"`
 	Target Footprint       `json:"target"`
 	Peers  []PeerFootprint `json:"peers,omitempty"`

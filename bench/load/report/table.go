@@ -33,7 +33,7 @@ func (r *Report) WriteTable(w io.Writer) error {
 	if r.Interrupted {
 		b.WriteString("interrupted: only finished measurements are shown\n")
 	}
-	if rows := r.rows(false); len(rows) > 0 {
+	if rows := r.rows(Row.isOrdinary); len(rows) > 0 {
 		if len(r.Peers) == 0 {
 			b.WriteString("\n" + align(targetCells(rows)))
 		}
@@ -42,8 +42,11 @@ func (r *Report) WriteTable(w io.Writer) error {
 		}
 		b.WriteString(tableLegend)
 	}
-	if rows := r.rows(true); len(rows) > 0 {
+	if rows := r.rows(Row.isHot); len(rows) > 0 {
 		b.WriteString("\n" + align(r.hotKeyCells(rows)) + hotKeyLegend)
+	}
+	if rows := r.rows(Row.isSearch); len(rows) > 0 {
+		b.WriteString("\n" + align(r.searchCells(rows)))
 	}
 	if len(r.Memory) > 0 {
 		b.WriteString("\n" + align(r.memoryCells()))
@@ -70,10 +73,14 @@ const tableLegend = "P: pipeline depth. Values are medians.\n"
 // hotKeyLegend follows the table of the hot-key workloads.
 const hotKeyLegend = "Values are medians. The final state of every server was correct.\n"
 
-// rows returns either the rows of the hot-key workloads or the other rows.
-func (r *Report) rows(hotKeys bool) []Row {
-	return slices.DeleteFunc(slices.Clone(r.Rows), func(row Row) bool { return row.HotKeys != hotKeys })
+// rows returns the rows that belong in one table.
+func (r *Report) rows(belongs func(Row) bool) []Row {
+	return slices.DeleteFunc(slices.Clone(r.Rows), func(row Row) bool { return !belongs(row) })
 }
+
+func (r Row) isHot() bool      { return r.HotKeys }
+func (r Row) isSearch() bool   { return r.Target.Search != nil }
+func (r Row) isOrdinary() bool { return !r.isHot() && !r.isSearch() }
 
 func (s Server) line() string {
 	line := s.Addr
@@ -143,6 +150,25 @@ func (r *Report) hotKeyCells(rows []Row) [][]string {
 		line(row.name(), r.Target.Name, row.Target.Median, "")
 		for _, p := range row.Peers {
 			line("", p.Name, p.Median, formatFixed(p.Ratios.OpsPerSecond, 3))
+		}
+	}
+	return cells
+}
+
+// searchCells gives each side a line of its own, which shows what it has found beside its speed.
+func (r *Report) searchCells(rows []Row) [][]string {
+	cells := [][]string{{"workload", "side", "matches", "recall", "ops/s", "p99 ms", "CPU µs", "CPU / peer"}}
+	line := func(workload, name string, s Side, ratio string) {
+		cells = append(cells, []string{
+			workload, name, formatSignificant(s.Search.Matches), formatFixed(s.Search.Recall, 3),
+			formatCompact(s.Median.OpsPerSecond), formatSignificant(s.Median.P99Micros / 1000),
+			formatSignificant(s.Median.CPUMicros), ratio,
+		})
+	}
+	for _, row := range rows {
+		line(row.name(), r.Target.Name, row.Target, "")
+		for _, p := range row.Peers {
+			line("", p.Name, p.Side, formatFixed(p.Ratios.CPU, 2))
 		}
 	}
 	return cells

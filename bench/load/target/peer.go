@@ -40,14 +40,14 @@ func (s *Started) attach(ctx context.Context, name string) error {
 }
 
 // StartPeer starts binary, which must accept the options of redis-server, and attaches to it. The server runs without
-// persistence, on a free loopback port and in its own temporary directory.
-func StartPeer(ctx context.Context, name, binary string, maxClients int, t *TLS) (*Started, error) {
+// persistence, on a free loopback port and in its own temporary directory. It loads the given modules.
+func StartPeer(ctx context.Context, name, binary string, maxClients int, t *TLS, modules ...string) (*Started, error) {
 	path, err := findRedis(binary)
 	if err != nil {
 		return nil, err
 	}
 	s := &Started{}
-	if err := s.startRedis(path, 1, maxClients, false, t); err != nil {
+	if err := s.startRedis(path, 1, maxClients, false, t, modules...); err != nil {
 		return nil, err
 	}
 	if err := s.attach(ctx, name); err != nil {
@@ -102,7 +102,7 @@ func findRedis(binary string) (string, error) {
 }
 
 // startRedis starts n Redis servers. Cluster nodes also get a cluster bus port.
-func (s *Started) startRedis(path string, n, maxClients int, cluster bool, t *TLS) error {
+func (s *Started) startRedis(path string, n, maxClients int, cluster bool, t *TLS, modules ...string) error {
 	ports, err := freePorts(3 * n)
 	if err != nil {
 		return err
@@ -117,6 +117,9 @@ func (s *Started) startRedis(path string, n, maxClients int, cluster bool, t *TL
 			"--save", "", "--appendonly", "no", "--daemonize", "no", "--maxclients", strconv.Itoa(maxClients)}
 		if cluster {
 			args = append(args, "--cluster-enabled", "yes", "--cluster-port", bus, "--repl-diskless-sync-delay", "0")
+		}
+		for _, module := range modules {
+			args = append(args, "--loadmodule", module)
 		}
 		tlsArgs, replicationPort := t.redisArgs(port, spare)
 		p, err := start("peer", t.endpoint(port), dir, path, append(args, tlsArgs...)...)

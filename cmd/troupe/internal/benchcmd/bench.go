@@ -37,6 +37,9 @@ Troupe binary. Separate several peers with commas.
 state. Try it with --rtt, and with and without --hash-tags. These workloads
 ignore --pipelines, --keys, --skew, --value-size and --threads.
 
+--workloads search indexes texts and vectors, and reports recall beside speed.
+It ignores the same flags, and --keep. A Redis peer needs its search module.
+
 --watch-latency instead sends a steady load and prints latency and errors every
 second, for observing a cluster during a failover or a rebalance.
 
@@ -94,6 +97,7 @@ func BenchCommand() *cobra.Command {
 	peerFlags(f, &cfg)
 	loadFlags(f, &cfg)
 	roundFlags(f, &cfg)
+	searchFlags(f, &cfg)
 	memoryFlags(f, &cfg)
 	watchFlags(f, &cfg)
 	confirmer.AddFlag(cmd, nil)
@@ -219,14 +223,17 @@ func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.Lookup("peer").NoOptDefVal = load.PeerRedis
 	f.IntVar(&cfg.PeerReplicas, "peer-replicas", cfg.PeerReplicas,
 		"`number` of replicas of each primary in a replicated or cluster peer")
-	cli.SetSection(f, "Comparison", "peer", "peer-replicas")
+	f.StringArrayVar(&cfg.PeerModules, "peer-module", cfg.PeerModules,
+		"absolute `path` of a module for --peer redis to load; can be repeated")
+	cli.SetSection(f, "Comparison", "peer", "peer-replicas", "peer-module")
 }
 
 func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads,
 		fmt.Sprintf("`names` of the workloads to run: all (GET to EVAL), types (HGET to BITOP), "+
 			"commands (RPOPLPUSH to BITOP-LARGE), scripts (LIMITER to SMALL-TABLES), "+
-			"timeseries (TS.ADD to TS.MGET), hot (HOT-INCR to HOT-BLMOVE), or any of %s",
+			"timeseries (TS.ADD to TS.MGET), hot (HOT-INCR to HOT-BLMOVE), "+
+			"search (the groups text and vector), or any of %s",
 			strings.Join(load.Workloads(), ", ")))
 	f.StringArrayVar(&cfg.Commands, "command", cfg.Commands, fmt.Sprintf(
 		"benchmark a custom `command` instead, such as 'GETRANGE key:%s 0 9', where the placeholder is a random key "+
@@ -269,6 +276,16 @@ func watchFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.StringVar(&cfg.Chart, "chart", cfg.Chart, "write a chart to this .svg or .html `file`")
 	f.StringVar(&cfg.Out, "out", cfg.Out, "write the results to this JSON `file`")
 	cli.SetSection(f, "Reports", "chart", "out")
+}
+
+func searchFlags(f *pflag.FlagSet, cfg *load.Config) {
+	o := &cfg.Search
+	f.IntVar(&o.Documents, "documents", o.Documents, "highest `number` of texts to index")
+	f.IntVar(&o.Vectors, "vectors", o.Vectors, "highest `number` of vectors to index")
+	f.StringVar(&o.WordNet, "wordnet", o.WordNet, "`directory` of WordNet, to use instead of generated texts")
+	f.StringVar(&o.FashionMNIST, "fashion-mnist", o.FashionMNIST,
+		"`directory` of Fashion-MNIST, to use instead of generated vectors")
+	cli.SetSection(f, "Search workloads", "documents", "vectors", "wordnet", "fashion-mnist")
 }
 
 func memoryFlags(f *pflag.FlagSet, cfg *load.Config) {
