@@ -54,6 +54,9 @@ func (s *search) compile(n *query.Node, fields fieldSet) clause {
 func (s *search) compileUnweighted(n *query.Node, fields fieldSet) clause {
 	switch n.Kind {
 	case query.Everything:
+		if s.request.Query.KNN != nil { // The asterisk then only says that there is no filter.
+			return &weighted{everything{}, 0}
+		}
 		return everything{}
 	case query.Intersection, query.Phrase:
 		return s.compileIntersection(n, fields)
