@@ -31,6 +31,7 @@ var allowedInfoDifferences = map[string]string{
 	"FT.DROPINDEX":            "declares its arity",
 	"FT.SEARCH":               "declares its arity",
 	"FT.INFO":                 "declares its arity",
+	"FT.HYBRID":               "is newer than the recorded module",
 	"bf.debug":                "declares its arity",
 	"cf.compact":              "is a write",
 	"cf.debug":                "declares its arity",

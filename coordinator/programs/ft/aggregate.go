@@ -29,12 +29,10 @@ var aggregateSpec = command.Spec{
 		optionArg("SCORER", stringArg("scorer")),
 		listArg("LOAD", "field"),
 		listArg("GROUPBY", "property"),
-		optionArg("REDUCE", stringArg("function"), integerArg("count"),
-			command.Arg{Name: "argument", Type: command.ArgString, Optional: true, Multiple: true},
-			optionArg("AS", stringArg("name"))),
+		reduceArg,
 		listArg("SORTBY", "property-or-direction"),
 		optionArg("MAX", integerArg("num")),
-		optionArg("APPLY", stringArg("expression"), optionArg("AS", stringArg("name"))),
+		applyArg,
 		optionArg("FILTER", stringArg("expression")),
 		optionArg("LIMIT", integerArg("offset"), integerArg("num")),
 		optionArg("WITHCURSOR",
@@ -44,6 +42,13 @@ var aggregateSpec = command.Spec{
 		optionArg("DIALECT", integerArg("dialect")),
 	},
 }
+
+var (
+	reduceArg = optionArg("REDUCE", stringArg("function"), integerArg("count"),
+		command.Arg{Name: "argument", Type: command.ArgString, Optional: true, Multiple: true},
+		optionArg("AS", stringArg("name")))
+	applyArg = optionArg("APPLY", stringArg("expression"), optionArg("AS", stringArg("name")))
+)
 
 func aggregate(t *saga.Tx) {
 	runQueryWith(t, func(def *schema.Index, args [][]byte, resp3 bool) (call.Call, error) {

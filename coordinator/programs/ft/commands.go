@@ -14,6 +14,7 @@ var Commands = []saga.Command{
 	{Spec: &searchSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &aggregateSpec, Run: aggregate, ReadsSnapshot: true},
 	{Spec: &infoSpec, Run: runQuery, ReadsSnapshot: true},
+	{Spec: &hybridSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &nodeStepSpec},
 	{Spec: &getIndexesSpec, Run: getIndexes},
 	{Spec: &setIndexesSpec, Run: replyOK(setIndexes)},

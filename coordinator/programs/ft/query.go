@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search"
 	"github.com/troupedb/troupe/shard/search/call"
+	"github.com/troupedb/troupe/shard/search/hybrid"
 	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/pipeline"
 	"github.com/troupedb/troupe/shard/search/schema"
@@ -21,6 +22,7 @@ import (
 // parsers holds the parser of each command that is a call.Call, for the nodes that are sent such a command.
 var parsers = map[string]call.Parser{
 	searchSpec.Name:    call.ParseSearch,
+	hybridSpec.Name:    hybrid.Parse,
 	aggregateSpec.Name: pipeline.ParseAggregate,
 }
 
