@@ -13,7 +13,7 @@ import (
 
 // uncoveredCommands lists the supported commands that no case can send, with the reason.
 var uncoveredCommands = map[string]string{
-	"ft.hybrid":               "newer than the recorded module; tested in shard/search/hybrid",
+	"FT.HYBRID":               "newer than the recorded module; tested in shard/search/hybrid",
 	"sentinel":                "not available in redis-server; tested by TestSentinelClients in bench/robustness",
 	"shutdown":                "stops the server; has its own unit test",
 	"troupe|acknowledge-loss": "Troupe only; covered by the server's tests",

@@ -189,7 +189,7 @@ func (v *Values) addVector(f *schema.Field, array jsondoc.Value) error {
 	}
 	blob := make([]byte, 0, blobSize(f))
 	for i, c := 0, array.Children(); c.Next(); i++ {
-		if !c.Value.IsNumber() {
+		if !c.Value.IsNumber() || f.Vector.Element.IsInteger() && c.Value.Kind() != jsondoc.Integer {
 			return invalidf("Invalid vector element at index %d", i)
 		}
 		blob = f.Vector.Element.Append(blob, c.Value.Float())
