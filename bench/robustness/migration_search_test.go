@@ -63,7 +63,7 @@ func readIndexes(t *testing.T, addr string) map[string]string {
 func TestImportOfIndexes(t *testing.T) {
 	t.Parallel()
 	source := loadRecording(t, "search_source.txt", func(addr string) {
-		writeModules(t, addr, searchValues+"|FT.CREATE shapes SCHEMA s GEOSHAPE")
+		writeModules(t, addr, searchValues+"|"+searchJSON+"|FT.CREATE shapes SCHEMA s GEOSHAPE")
 		readIndexes(t, addr) // DD deletes only what has been indexed.
 	}, func(addr string) {
 		writeModules(t, addr, searchWrites)

@@ -28,6 +28,10 @@ var knownErrorCodes = strings.Fields(`ASK BUSY BUSYGROUP BUSYKEY CLUSTERDOWN CRO
 // redactInfo removes or hides the INFO fields that may not be shown, and returns fields.
 func redactInfo(fields map[string]string) map[string]string {
 	for name, value := range fields {
+		if strings.HasPrefix(name, "troupe_index") { // The value begins with the name of an index.
+			_, value, _ = strings.Cut(value, ",")
+			fields[name] = value
+		}
 		if code, ok := strings.CutPrefix(name, "errorstat_"); ok && !slices.Contains(knownErrorCodes, code) {
 			delete(fields, name)
 		} else if !numericInfo.MatchString(value) && !shownInfo.MatchString(name) {
