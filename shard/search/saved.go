@@ -112,19 +112,19 @@ func (sv *savedValues) trim(n *Node, horizon txn.Version) {
 
 // valueAt returns the document that a key had at a pinned version, at which it must have had one. All writers that
 // can commit at or before that version must have ended. ok is false if the document has not been saved.
-func (s *source) valueAt(key string, version txn.Version) (doc document.Document, ok bool) {
-	for _, v := range s.saved.byKey[key] {
+func (s *source) valueAt(key []byte, version txn.Version) (doc document.Document, ok bool) {
+	for _, v := range s.saved.byKey[string(key)] {
 		if v.replacedAt.After(version) {
 			return v.get()
 		}
 	}
 	for _, w := range s.writers {
-		if v, changed := w.pending.keys[key]; changed || w.pending.replaced {
+		if v, changed := w.pending.keys[string(key)]; changed || w.pending.replaced {
 			return v.get()
 		}
 	}
 	var k keyspace.Key
-	s.ks.Key(&k, 0, []byte(key))
+	s.ks.Key(&k, 0, key)
 	return stored.Open(s.ks, s.ks.PeekIncludingExpired(&k))
 }
 

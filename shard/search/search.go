@@ -59,6 +59,7 @@ type Search struct {
 	view       index.View
 	requests   []*index.Request
 	statistics []index.Statistics
+	load       load
 	supervision
 }
 
@@ -269,17 +270,30 @@ func (s *Search) Inspect(f func(*index.Index) error) error {
 
 // Load implements call.Reader.
 func (s *Search) Load(hit index.Hit, f func(document.Document) error) error {
-	err := s.visit(slot.ShardIn(s.summary.topo.Slots, []byte(hit.Key)), func(src *source) error {
-		doc, ok := src.valueAt(hit.Key, s.version)
-		if !ok {
-			return ErrOutdated
-		}
-		return f(doc)
-	})
-	if err != nil {
+	l := &s.load
+	if l.run == nil {
+		l.run = s.loadFrom
+	}
+	l.key, l.use = append(l.key[:0], hit.Key...), f
+	if err := s.visit(slot.ShardIn(s.summary.topo.Slots, l.key), l.run); err != nil {
 		return err
 	}
 	return s.budget.Spend(loadWork)
+}
+
+// load holds the arguments of Search.Load, so that it allocates nothing for each document.
+type load struct {
+	key []byte
+	use func(document.Document) error
+	run func(*source) error // Search.loadFrom
+}
+
+func (s *Search) loadFrom(src *source) error {
+	doc, ok := src.valueAt(s.load.key, s.version)
+	if !ok {
+		return ErrOutdated
+	}
+	return s.load.use(doc)
 }
 
 // loadWork is the cost of finding a document; see work.Slice.

@@ -101,24 +101,26 @@ func (s *Search) unlockIndex() {
 // visit calls f under the mailbox lock of one of the node's shards. As long as the pin has not been revoked, that shard
 // has the source that the summary lists.
 func (s *Search) visit(shard int, f func(*source) error) error {
-	var err error = reply.ErrInternal // The shard's supervisor handles a panic.
-	onShard := func() {
-		if outdated := s.check(); outdated != nil {
-			err = outdated
-			return
-		}
-		err = f(s.summary.sources[shard])
-	}
+	var err error
 	h, slices := s.node.opts.Shards.Get(shard), s.slices
 	s.holdsShard = true
-	visited := h.TryVisit(onShard)
+	visited := h.TryVisit(func() { err = s.runOnShard(shard, f) })
 	if !visited {
 		s.caller.Detach()
-		h.Visit(onShard)
+		var result error = reply.ErrInternal                // The shard's supervisor handles a panic.
+		h.Visit(func() { result = s.runOnShard(shard, f) }) // Unlike err, result moves to the heap.
+		err = result
 	}
 	s.holdsShard = false
 	if s.slices > slices {
 		s.endSlice()
 	}
 	return err
+}
+
+func (s *Search) runOnShard(shard int, f func(*source) error) error {
+	if err := s.check(); err != nil {
+		return err
+	}
+	return f(s.summary.sources[shard])
 }

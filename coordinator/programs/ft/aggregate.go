@@ -51,6 +51,10 @@ var (
 )
 
 func aggregate(t *saga.Tx) {
+	if t.Mode().Coordinated() { // A later restart would make the nodes repeat their work.
+		t.Mode().RestartIfInterleaved()
+		t.Mode().RestartIfOnEventLoop()
+	}
 	runQueryWith(t, func(def *schema.Index, args [][]byte, resp3 bool) (call.Call, error) {
 		c, err := pipeline.ParseAggregate(def, args, resp3)
 		if a, ok := c.(*pipeline.Aggregate); ok && a.Cursor != nil {

@@ -65,6 +65,9 @@ func (r *ranking) trim() {
 
 // rank counts the matches among the candidates, and returns the best ones.
 func (s *search) rank(candidates *roaring.Bitmap, exact bool) Result {
+	if s.request.OnlyIDs {
+		return s.list(candidates, exact)
+	}
 	order := s.request.Order
 	r := ranking{search: s, limit: s.request.Limit, descending: order.Descending || order.By == ByScore}
 	total := count(candidates)

@@ -37,6 +37,9 @@ type Request struct {
 	Payload    []byte // for Hamming
 	Order      Order
 	Limit      int // the most hits to return, or All
+	// OnlyIDs asks for Result.IDs instead of hits, which take much more memory. Limit must be All, and the order ByKey
+	// or Unordered.
+	OnlyIDs bool
 }
 
 // All is the Limit of a request for every match.
@@ -66,6 +69,7 @@ const (
 type Result struct {
 	Total int // the number of matches
 	Hits  []Hit
+	IDs   []ID // see Request.OnlyIDs
 }
 
 // Hit is an entry that matches a query.

@@ -57,6 +57,8 @@ func ParseAggregate(def *schema.Index, args [][]byte, _ bool) (_ call.Call, err 
 		return nil, err
 	}
 	a.distribute(limitEarly(a.plan.stages))
+	request := &a.options.Request
+	request.OnlyIDs = request.Limit == index.All && !a.addsScores && len(a.distanceSlots) == 0
 	return a, nil
 }
 
@@ -148,10 +150,13 @@ func (a *Aggregate) distribute(stages []stage) {
 		a.onNodes = append(a.onNodes, &arrangement{order: next.order, count: next.end()})
 		a.sent = slices.Concat(next.order, a.sent)
 	case *grouping:
-		if next.canSplit() {
+		if next.hasOnly(ignoresOrder) {
+			a.options.Request.Order.By, a.sent = index.Unordered, nil
+		}
+		if next.hasOnly(isCombiner) {
 			first, second := next.split()
 			a.onNodes, a.onCoordinator[0] = append(a.onNodes, first), second
-			a.options.Request.Order.By, a.sent, a.sentWidth = index.Unordered, nil, next.width()
+			a.sentWidth = next.width()
 		}
 	}
 }

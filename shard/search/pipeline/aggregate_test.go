@@ -41,6 +41,7 @@ func aggregate(h *calltest.Harness, args string) string {
 
 var examples = []struct{ args, want string }{
 	{"red", "[2 [] []]"},
+	{`'"apple red"|fig' LOAD 1 n`, "[1 [n 10]]"},
 	{"* LIMIT 0 0", "[5]"},
 	{"* LOAD 4 __key t AS title LIMIT 1 2", "[5 [__key b title Pear] [__key c title Fig]]"},
 	{"pear LOAD * APPLY @n+1 AS m", "[1 [n 2 m 3 t Pear g y list q]]"},
@@ -76,6 +77,17 @@ func TestExamples(t *testing.T) {
 	}
 }
 
+func TestRowsAreInTheOrderOfTheirKeys(t *testing.T) {
+	h, want := calltest.New(t, 1, definition), "]"
+	for _, key := range []string{"k\xff", "k:long-and-equal:2", "k:long-and-equal:10", "k\x00", "k"} {
+		h.AddHash(key, "n", "1")
+		want = " [__key " + key + "]" + want
+	}
+	if got := aggregate(h, "* LOAD 1 __key"); got != "[5"+want {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestResp3(t *testing.T) {
 	h := fruits(t, 2)
 	h.Resp3 = true
@@ -92,6 +104,7 @@ func TestPagesDoNotChangeReplies(t *testing.T) {
 	for _, args := range []string{
 		"* LOAD 2 __key pad FILTER @n>9",
 		"* LOAD 2 __key pad SORTBY 2 @g DESC LIMIT 2500 9",
+		"* LOAD 1 pad GROUPBY 1 @g REDUCE QUANTILE 2 n 0.3 REDUCE COUNT_DISTINCT 1 n",
 		"* LOAD 1 pad GROUPBY 1 @g REDUCE STDDEV 1 n REDUCE RANDOM_SAMPLE 2 n 3 REDUCE TOLIST 1 n",
 	} {
 		if got, want := aggregate(three, args), aggregate(one, args); got != want || got[0] != '[' {

@@ -15,6 +15,19 @@ type combiner interface {
 	combine(state expr.Value) error
 }
 
+func isCombiner(r reducer) bool {
+	_, ok := r.(combiner)
+	return ok
+}
+
+func ignoresOrder(r reducer) bool {
+	switch r.(type) {
+	case combiner, *distinctCount, *quantile:
+		return true
+	}
+	return false
+}
+
 // packState returns the numbers as a state.
 func packState(numbers ...float64) expr.Value {
 	var packed []byte

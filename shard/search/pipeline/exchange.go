@@ -1,8 +1,10 @@
 package pipeline
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/troupedb/troupe/shard/search/call"
 	"github.com/troupedb/troupe/shard/search/expr"
@@ -24,7 +26,9 @@ type server struct {
 	*Aggregate
 	run    run
 	loader *Loader
-	hits   []index.Hit        // those that remain
+	hits   []index.Hit // those that remain
+	ids    []index.ID  // the matches after those hits
+	batch  [32]index.Hit
 	rows   stream             // nil before the first request
 	terms  *index.TermMatcher // created on demand in each round, because it keeps the budget
 }
@@ -41,7 +45,7 @@ func (s *server) Serve(_ []byte, budget *work.Budget) (page []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		s.hits, s.run.total, s.rows = result.Hits, result.Total, s.run.chain(s.next, s.onNodes)
+		s.hits, s.ids, s.run.total, s.rows = result.Hits, result.IDs, result.Total, s.run.chain(s.next, s.onNodes)
 	}
 	for len(page) < call.PageBytes {
 		row, err := s.rows()
@@ -51,12 +55,26 @@ func (s *server) Serve(_ []byte, budget *work.Budget) (page []byte, err error) {
 		case row == nil:
 			return binary.LittleEndian.AppendUint64(page, uint64(s.run.total)), nil
 		}
+		if size := rowBytes(row); size > cap(page)-len(page) {
+			page = slices.Grow(page, len(page)+size) // This copies less than append would.
+		}
 		page = AppendRow(page, row)
 	}
 	return binary.LittleEndian.AppendUint64(page, morePages), nil
 }
 
+func (s *server) nextBatch(x *index.Index) error {
+	n := min(len(s.ids), len(s.batch))
+	s.hits, s.ids = x.AppendHits(s.batch[:0], s.ids[:n]), s.ids[n:]
+	return nil
+}
+
 func (s *server) next() (Row, error) {
+	if len(s.hits) == 0 && len(s.ids) > 0 {
+		if err := s.loader.reader.Inspect(s.nextBatch); err != nil {
+			return nil, err
+		}
+	}
 	if len(s.hits) == 0 {
 		return nil, nil
 	}
@@ -126,7 +144,7 @@ func (m *merger) next() (Row, error) {
 		if err := m.readHead(f); err != nil {
 			return nil, err
 		}
-		if f.hasHead && (best == nil || m.precedes(f.head, best.head)) {
+		if f.hasHead && (best == nil || m.precedes(f, best)) {
 			best = f
 		}
 	}
@@ -137,9 +155,10 @@ func (m *merger) next() (Row, error) {
 	return best.head, m.Budget.Spend(len(m.feeds) + expr.Cost(rowBytes(best.head)))
 }
 
-func (m *merger) precedes(a, b Row) bool {
-	result, _ := m.order.compare(a, b)
-	return result < 0
+// precedes prefers the fuller feed if the order allows either, so that all need their next pages in the same round.
+func (m *merger) precedes(a, b *feed) bool {
+	result, _ := m.order.compare(a.head, b.head)
+	return cmp.Or(result, len(b.unread)-len(a.unread)) < 0
 }
 
 // readHead gives a feed a head, unless it has ended.

@@ -84,12 +84,9 @@ func (g *grouping) define(name string) error {
 // width returns the length of the stage's rows. They always have slot 0, which a later COUNT is given.
 func (g *grouping) width() int { return max(g.output.width, 1) }
 
-// canSplit reports whether all reducers are combiners.
-func (g *grouping) canSplit() bool {
-	return !slices.ContainsFunc(g.reductions, func(r *reduction) bool {
-		_, ok := r.newReducer().(combiner)
-		return !ok
-	})
+// hasOnly reports whether all reducers pass a test.
+func (g *grouping) hasOnly(test func(reducer) bool) bool {
+	return !slices.ContainsFunc(g.reductions, func(r *reduction) bool { return !test(r.newReducer()) })
 }
 
 // split returns a stage for each node, and one that combines their rows.
