@@ -163,6 +163,33 @@ func TestGoRedisModules(t *testing.T) {
 	}
 }
 
+const goRedisSearchSpecs = `^go-redis (RediSearch|FT.HYBRID|Go-Redis Advanced)`
+
+// goRedisSearchExceptions matches the specs that fail with Troupe. MODULE_SUITES.md gives the reasons.
+var goRedisSearchExceptions = regexp.MustCompile(
+	`FTAlias|manage aliases|FTAlter|FTConfig|deprecated config|Dict|Explain|TagVals` +
+		`|[Gg]eo[Ss]hape|phonetic|FTSpellCheck|should spellcheck|Syn(Dump|Update)` +
+		`|dialect 4|search (empty|missing) fields|SearchBuilder with advanced|a timeout occurs` +
+		`|SkipInitialScan|special float scores`)
+
+func TestGoRedisSearch(t *testing.T) {
+	const minPassing = 142
+	run := goRedisSuite(t, goRedisSearchSpecs)
+	for name, port := range map[string]string{
+		"one node": portOf(target.Start(t, target.Options{}).Addr), "three nodes": startCluster(t),
+	} {
+		all := run(port, nil)
+		for spec, failure := range all {
+			if failure != "" && !goRedisSearchExceptions.MatchString(spec) {
+				t.Errorf("%s: %s: %s", name, spec, failure)
+			}
+		}
+		if len(all.passed()) < minPassing {
+			t.Errorf("%s: only %d of %d specs pass", name, len(all.passed()), len(all))
+		}
+	}
+}
+
 // goRedisSuite builds go-redis's tests, and returns the suite of the specs that match a regular expression.
 func goRedisSuite(t *testing.T, specs string) suite {
 	dir := fetchModule(t, "github.com/redis/go-redis/v9@v9.24.0")

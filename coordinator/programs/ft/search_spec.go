@@ -49,7 +49,7 @@ var infoSpec = command.Spec{
 	Complexity: "O(K) for K fields",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Module,
-	ACL:        command.CatRead | command.CatSearch,
+	ACL:        command.CatSearch,
 	Route:      command.RouteBroadcast,
 	Args:       []command.Arg{stringArg("index")},
 }

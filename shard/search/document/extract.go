@@ -142,14 +142,29 @@ func (d Document) extractJSON(f *schema.Field, v *Values) error {
 	if len(matches) == 1 && matches[0].Kind() == jsondoc.Array && f.Type != schema.Vector {
 		err = d.spendWithinLimit(matches[0].Len())
 		for c := matches[0].Children(); err == nil && c.Next(); {
-			err = v.addJSON(f, c.Value)
+			err = v.addElement(f, c.Value)
 		}
 		return err
 	}
+	if len(matches) == 1 {
+		return v.addJSON(f, matches[0])
+	}
 	for i := 0; err == nil && i < len(matches); i++ {
-		err = v.addJSON(f, matches[i])
+		err = v.addElement(f, matches[i])
 	}
 	return err
+}
+
+// addElement adds one of several values.
+func (v *Values) addElement(f *schema.Field, value jsondoc.Value) error {
+	switch {
+	case f.Type == schema.Vector || value.Kind() == jsondoc.Null:
+	case f.Type == schema.Numeric && !value.IsNumber():
+		return invalid("NUMERIC fields can only contain numeric or nulls")
+	case f.Type != schema.Numeric && value.Kind() != jsondoc.String:
+		return invalid("TEXT/TAG fields can only contain strings or nulls")
+	}
+	return v.addJSON(f, value)
 }
 
 func (v *Values) addJSON(f *schema.Field, value jsondoc.Value) error {
@@ -176,12 +191,13 @@ var wrongKind = [...]invalid{
 	jsondoc.Integer: "Invalid JSON type: Numeric type can represent only NUMERIC field",
 	jsondoc.Float:   "Invalid JSON type: Numeric type can represent only NUMERIC field",
 	jsondoc.String:  "Invalid JSON type: String type can represent only TEXT, TAG, GEO or GEOMETRY field",
-	jsondoc.Array:   "Invalid JSON type: an array cannot contain arrays",
 	jsondoc.Object:  "Invalid JSON type: Object type can represent only GEOMETRY fields",
 }
 
 func (v *Values) addVector(f *schema.Field, array jsondoc.Value) error {
 	switch {
+	case array.Len() == 0:
+		return invalid("Empty array for vector field on JSON document")
 	case array.Len() != f.Vector.Dim:
 		return invalidf("Invalid vector length. Expected %d, got %d", f.Vector.Dim, array.Len())
 	case len(v.Vectors)*blobSize(f) >= maxVectorBytes:

@@ -216,7 +216,8 @@ func (p *parser) expression(outer precedence) *Node {
 	for g.next[p.token.symbol] > outer {
 		switch p.token.symbol {
 		case arrow:
-			if p.dialect > 1 && p.depth == 1 && p.peek() == '[' {
+			isWholeFilter := p.depth == 1 || p.depth == 2 && p.inField
+			if p.dialect > 1 && isWholeFilter && p.peek() == '[' {
 				return n
 			}
 			p.advance()

@@ -24,7 +24,7 @@ func (p *parser) field() error {
 	switch {
 	case f.NoIndex && f.IndexMissing:
 		return option.Errorf("'Field cannot be defined with both `NOINDEX` and `INDEXMISSING` `%s` '", f.Name)
-	case x.OnJSON && f.Path.parsed == nil:
+	case x.OnJSON && f.Type == Text && f.Path.parsed == nil: // RediSearch accepts an invalid path for other types.
 		return option.Errorf("Invalid JSONPath '%s' in attribute '%s' in index '%s'", f.Path, f.Name, x.Name)
 	}
 	x.Fields, x.byName[f.Name] = append(x.Fields, f), f.Number

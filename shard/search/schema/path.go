@@ -27,6 +27,9 @@ func (x *Index) Resolve(name string) (*Path, *Field) {
 	if f := x.Field(name); f != nil {
 		return f.Path, f
 	}
+	if !strings.HasPrefix(name, "$") { // Only a schema can have a path in the legacy syntax of JSON.
+		return &Path{text: []byte(name)}, nil
+	}
 	return x.NewPath(name), nil
 }
 
