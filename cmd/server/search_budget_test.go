@@ -15,23 +15,25 @@ import (
 func TestExpensiveSearchesLeaveTheEventLoop(t *testing.T) {
 	const documents, depth, slowPath = 4000, 60, "$..*..*..*..x"
 	fill := fmt.Sprintf("x%d JSON.SET doc:# $ %s%s", documents, strings.Repeat("[", depth), strings.Repeat("]", depth))
-	nodes, _ := startStaticCluster(t, 1, 4, false, func(c *server.Config) { c.Loops = 1 })
-	startCommands(t, nodes[0], expandCommands(fill, ""))()
-	for _, query := range []string{"FT.SEARCH i * RETURN", "FT.AGGREGATE i * LOAD"} {
-		query = fmt.Sprint(query, " 1 ", slowPath, " LIMIT 0 ", documents, " TIMEOUT ")
-		c, bystander := servertest.Dial(t, nodes[0]), servertest.Dial(t, nodes[0])
-		createAndWait(t, bystander)
-		c.Send(query + "0")
-		eventually(t, "the query runs", func() bool { return !hasInfo(bystander, "number_of_uses :0") })
-		bystander.Expect("JSON.SET doc:0 $ 1", "+OK")
-		bystander.Expect("FT.DROPINDEX i", "+OK")
-		if got := c.Read(); !strings.Contains(got, "No such index") {
-			t.Fatalf("%s0: got %.200s", query, got)
-		}
+	for size := 1; size <= 2; size++ {
+		nodes, _ := startStaticCluster(t, size, 4, false, func(c *server.Config) { c.Loops = 1 })
+		startCommands(t, nodes[0], expandCommands(fill, ""))()
+		for _, query := range []string{"FT.SEARCH i * RETURN", "FT.AGGREGATE i * LOAD"} {
+			query = fmt.Sprint(query, " 1 ", slowPath, " LIMIT 0 ", documents, " TIMEOUT ")
+			c, bystander := servertest.Dial(t, nodes[0]), servertest.Dial(t, nodes[0])
+			createAndWait(t, bystander)
+			c.Send(query + "0")
+			eventually(t, "the query runs", func() bool { return !hasInfo(bystander, "number_of_uses :0") })
+			bystander.Expect("JSON.SET doc:0 $ 1", "+OK")
+			bystander.Expect("FT.DROPINDEX i", "+OK")
+			if got := c.Read(); !strings.Contains(got, "No such index") {
+				t.Fatalf("%s0 on %d nodes: got %.200s", query, size, got)
+			}
 
-		createAndWait(t, bystander)
-		expectTimeoutInEachForm(c, strings.Fields(query+"1"))
-		bystander.Expect("FT.DROPINDEX i", "+OK")
+			createAndWait(t, bystander)
+			expectTimeoutInEachForm(c, strings.Fields(query+"1"))
+			bystander.Expect("FT.DROPINDEX i", "+OK")
+		}
 	}
 }
 

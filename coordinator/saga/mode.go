@@ -106,10 +106,16 @@ func (m Mode) DependOnLog() {
 	}
 }
 
+// Interleaved reports whether the program is part of an interleaved batch.
+func (m Mode) Interleaved() bool {
+	r, ok := m.t.exec.(*run)
+	return ok && r.interleaved
+}
+
 // RestartIfInterleaved takes the program out of its interleaved batch. If the program is in one, RestartIfInterleaved
 // does not return: the program is stopped and runs again individually.
 func (m Mode) RestartIfInterleaved() {
-	if r, ok := m.t.exec.(*run); ok && r.interleaved {
+	if m.Interleaved() {
 		panic(escalate{})
 	}
 }

@@ -21,6 +21,8 @@ var (
 	ErrNotReady = errors.New("search: the node's shards are changing")
 	// ErrInDoubt means that a transaction that has changed a covered key is in doubt.
 	ErrInDoubt = errors.New("search: a writer is in doubt")
+	// ErrSlow means that the search would delay the rest of its batch, and must run by itself.
+	ErrSlow = errors.New("search: too slow for a batch")
 	// ErrDefinitionsDiffer means that shards have different definitions.
 	ErrDefinitionsDiffer = errors.New("search: the definitions differ")
 )
@@ -39,6 +41,8 @@ type Target struct {
 	Era   uint64 // see Layout
 	// Locked means that the caller has locked all keys, and has called keyspace.IndexSource.Expose on each shard.
 	Locked bool
+	// Batched means that other searches wait until the search has ended.
+	Batched bool
 	// InfoOnly means that the caller needs no complete index, and calls no method that reads entries.
 	InfoOnly bool
 }
@@ -90,6 +94,9 @@ func (s *Search) Begin() error {
 	}
 	if s.target.Locked { // All other clients would wait too.
 		return s.backfillError()
+	}
+	if s.target.Batched {
+		return ErrSlow
 	}
 	// The index may lack values that were replaced during the backfill, so the pin must be from after it.
 	deadline := s.node.opts.Clock.Elapsed() + backfillWait
@@ -221,7 +228,7 @@ func (s *Search) ReadAt(snapshot txn.Version, now int64, statistics []index.Stat
 			err = s.takeView()
 		}
 	}
-	s.view.Now, s.statistics, s.deadline = now, statistics, 0
+	s.view.Now, s.statistics, s.firstPause = now, statistics, 0
 	return err
 }
 

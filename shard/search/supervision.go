@@ -11,8 +11,10 @@ import (
 )
 
 const (
-	// maxInlineSlices is the number of slices after which a search leaves its event loop.
+	// maxInlineSlices is the number of slices after which a search leaves its event loop or its batch. It does so after
+	// maxInlineTime at the latest, because loading one document can take much longer than a slice.
 	maxInlineSlices = 16
+	maxInlineTime   = 10 * time.Millisecond
 	// maxSpins is how often a search tries again before it leaves its event loop in order to wait. That takes about as
 	// long as one update of an index.
 	maxSpins = 64
@@ -23,11 +25,11 @@ const ErrTimeout reply.Error = "Timeout limit was reached"
 
 // supervision is the state with which a Search implements work.Supervisor.
 type supervision struct {
-	budget   work.Budget
-	memory   engine.Reservation
-	slices   int
-	timeout  time.Duration // 0 for none
-	deadline time.Duration // by clock.Clock.Elapsed, or 0 before the first pause
+	budget     work.Budget
+	memory     engine.Reservation
+	slices     int
+	timeout    time.Duration // 0 for none
+	firstPause time.Duration // by clock.Clock.Elapsed, or 0 if there has been none
 
 	holdsIndex, holdsShard bool
 }
@@ -47,10 +49,15 @@ func (s *Search) Reserve(bytes int) error {
 // Pause implements work.Supervisor.
 func (s *Search) Pause() error {
 	now := s.node.opts.Clock.Elapsed()
-	s.deadline = cmp.Or(s.deadline, now+s.timeout)
+	s.firstPause = cmp.Or(s.firstPause, now)
+	if now-s.firstPause > maxInlineTime {
+		s.slices = max(s.slices, maxInlineSlices)
+	}
 	switch {
-	case s.timeout > 0 && now > s.deadline:
+	case s.timeout > 0 && now-s.firstPause > s.timeout:
 		return ErrTimeout
+	case s.target.Batched && s.slices >= maxInlineSlices:
+		return ErrSlow
 	case s.holdsShard: // The document would change.
 		s.slices++
 		return s.check()

@@ -52,13 +52,14 @@ type beginRequest struct {
 	command string // in lower case
 	era     uint64
 	locked  bool // see search.Target
+	batched bool // likewise
 	resp3   bool
 	isFirst bool // The node must send the definition, and count the query.
 }
 
 func (r *beginRequest) append(dst []byte) []byte {
 	dst = call.AppendInt(call.AppendBytes(dst, r.command), int(r.era))
-	return appendBool(appendBool(appendBool(dst, r.locked), r.resp3), r.isFirst)
+	return appendBool(appendBool(appendBool(appendBool(dst, r.locked), r.batched), r.resp3), r.isFirst)
 }
 
 func appendBool(dst []byte, b bool) []byte {
@@ -72,7 +73,7 @@ func decodeBeginRequest(message []byte) (beginRequest, error) {
 	d := call.Decoder{Rest: message}
 	r := beginRequest{
 		command: string(d.Bytes()), era: uint64(d.Int()),
-		locked: d.Int() != 0, resp3: d.Int() != 0, isFirst: d.Int() != 0,
+		locked: d.Int() != 0, batched: d.Int() != 0, resp3: d.Int() != 0, isFirst: d.Int() != 0,
 	}
 	return r, d.Err
 }

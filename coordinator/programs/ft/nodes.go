@@ -66,7 +66,7 @@ func (n *nodes) begin() ([]pinned, error) {
 	responses, err := n.send(func(node int) [][]byte {
 		req := beginRequest{
 			command: n.t.Cmd.Name, era: n.target.Era, locked: n.target.Locked, resp3: n.t.Out.Proto == reply.RESP3,
-			isFirst: node == 0,
+			batched: n.t.Mode().Interleaved(), isFirst: node == 0,
 		}
 		return append([][]byte{nil, n.id, beginStep, req.append(nil)}, n.t.Args...)
 	})

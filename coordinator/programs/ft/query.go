@@ -82,10 +82,12 @@ func (q *query) run() error {
 			q.lockAllKeys()
 		}
 		err := q.try(nodes.run)
-		if !isTransient(err) {
+		switch {
+		case !isTransient(err):
 			return err
-		}
-		if q.target.Locked && errors.Is(err, search.ErrDefinitionsDiffer) { // No change of them is in progress.
+		case errors.Is(err, search.ErrSlow):
+			t.Mode().RestartIfInterleaved()
+		case q.target.Locked && errors.Is(err, search.ErrDefinitionsDiffer): // No change of them is in progress.
 			Reconcile(t)
 		}
 	}
@@ -104,7 +106,9 @@ func (q *query) try(run func() error) error {
 }
 
 // transientErrors holds the errors that are not meant for clients.
-var transientErrors = []error{search.ErrOutdated, search.ErrDefinitionsDiffer, search.ErrNotReady, search.ErrInDoubt}
+var transientErrors = []error{
+	search.ErrOutdated, search.ErrDefinitionsDiffer, search.ErrNotReady, search.ErrInDoubt, search.ErrSlow,
+}
 
 func isTransient(err error) bool { return slices.Contains(transientErrors, err) }
 

@@ -69,7 +69,8 @@ func (s *session) begin(id string, request []byte, args [][]byte) ([]byte, error
 		earlier.search.End()
 	}
 	target := search.Target{
-		Index: string(args[1]), Era: req.era, Locked: req.locked, InfoOnly: parsers[req.command] == nil,
+		Index: string(args[1]), Era: req.era, Locked: req.locked, Batched: req.batched,
+		InfoOnly: parsers[req.command] == nil,
 	}
 	q := &nodeQuery{search: s.env.Shards.Search.NewSearch(s.attempt, target)}
 	s.queries[id] = q
