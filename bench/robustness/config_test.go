@@ -182,7 +182,7 @@ func TestBuiltInModulesAreNotLoaded(t *testing.T) {
 	t.Parallel()
 	p := launch(t, configFileEnv,
 		writeFile(t, t.TempDir(), "a.conf", "port 0\nloadmodule /lib/rejson.so\nloadmodule redisbloom.so\n"+
-			"loadmodule redistimeseries.so"))
+			"loadmodule redistimeseries.so\nloadmodule redisearch.so"))
 	p.addr(t)
 	eventually(t, "the note", func() bool {
 		return strings.Contains(p.stdout.String()+p.stderr.String(), "redisbloom.so is not loaded")

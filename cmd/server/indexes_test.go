@@ -34,6 +34,17 @@ func TestIndexDefinitions(t *testing.T) {
 	c.Match("FT.CREATE b PREFIX 1 "+strings.Repeat("x", keyspace.MaxDefinitionBytes/2)+" SCHEMA n NUMERIC", "1 MiB")
 }
 
+// Redis would not have indexed the key, and so would keep it.
+func TestDropIndexKeepsKeysThatWereToBeSkipped(t *testing.T) {
+	t.Parallel()
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Expect("HSET older n 1", ":1")
+	c.Expect("FT.CREATE i SKIPINITIALSCAN SCHEMA n NUMERIC", "+OK")
+	c.Match("FT.DROPINDEX i DD", "SKIPINITIALSCAN")
+	c.Expect("FT.DROPINDEX i", "+OK")
+	c.Expect("EXISTS older", ":1")
+}
+
 func TestDropIndexDeletesDocuments(t *testing.T) {
 	t.Parallel()
 	nodes, _ := startStaticCluster(t, 3, 4, false)

@@ -32,6 +32,8 @@ const (
 	// Redis OM for Node.js requires this spelling.
 	errDropUnknownIndex reply.Error = "Unknown Index name"
 	errDropArgument     reply.Error = "Unknown argument"
+	errDropOlderKeys    reply.Error = "ERR DD is not supported for an index with SKIPINITIALSCAN, " +
+		"because it would also delete the keys that are older than the index"
 )
 
 func dropIndex(t *saga.Tx) error {
@@ -54,6 +56,9 @@ func dropIndex(t *saga.Tx) error {
 	if len(t.Args) == 3 {
 		if !engine.IsKeyword(t.Args[2], "DD") {
 			return errDropArgument
+		}
+		if def.HasSkipInitialScan {
+			return errDropOlderKeys
 		}
 		if err := CheckWrite(t, def); err != nil {
 			return err

@@ -142,7 +142,9 @@ func (si *sourceInfo) add(addr string, info map[string]string, table *command.Ta
 	for name, value := range info {
 		var n int64
 		if used, ok := strings.CutPrefix(name, "cmdstat_"); ok {
-			if used, _, _ = strings.Cut(used, "|"); table.Lookup([]byte(used)) == nil {
+			used, _, _ = strings.Cut(used, "|")
+			isInternal := strings.HasPrefix(strings.ToUpper(used), "_FT.") // The search module calls these itself.
+			if !isInternal && table.Lookup([]byte(used)) == nil {
 				si.UnsupportedCommands = append(si.UnsupportedCommands, strings.ToUpper(used))
 			}
 		} else if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", new(int), &n); err == nil {

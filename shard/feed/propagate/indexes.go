@@ -25,6 +25,7 @@ func IndexChanges(from, to *keyspace.Definitions, emit func(name string, args ..
 		if err != nil {
 			return err
 		}
+		def.HasSkipInitialScan = false // The server may already have keys that are newer than the index.
 		emit("FT._CREATEIFNX", def.Args()...)
 	}
 	return nil

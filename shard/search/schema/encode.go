@@ -56,6 +56,7 @@ func (x *Index) Args() [][]byte {
 func (x *Index) Flags() [][]byte {
 	var a arguments
 	a.addIf(x.NoFrequencies, "NOFREQS")
+	a.addIf(x.HasSkipInitialScan, "SKIPINITIALSCAN")
 	a.addIf(x.NoFields, "NOFIELDS")
 	a.addIf(x.NoOffsets, "NOOFFSETS")
 	a.addIf(x.NoHighlight, "NOHL")

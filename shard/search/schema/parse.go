@@ -79,7 +79,9 @@ func (p *parser) option(keyword string) (err error) {
 		x.NoFrequencies = true
 	case "MAXTEXTFIELDS":
 		x.HasMaxTextFields = true
-	case "ASYNC", "SKIPINITIALSCAN": // A replica could not reproduce an index that lacks the older keys.
+	case "SKIPINITIALSCAN":
+		x.HasSkipInitialScan = true
+	case "ASYNC":
 	case "FILTER", "TEMPORARY":
 		return option.Unsupported(keyword)
 	default:

@@ -40,6 +40,9 @@ type Index struct {
 	NoOffsets, NoHighlight, NoFields, NoFrequencies bool
 	// HasMaxTextFields only affects FT.INFO.
 	HasMaxTextFields bool
+	// HasSkipInitialScan only makes FT.DROPINDEX refuse DD. The older keys are indexed anyway, because a replica could
+	// not reproduce an index without them.
+	HasSkipInitialScan bool
 
 	byName map[string]int
 }

@@ -23,7 +23,7 @@ import (
 
 // unsafeToIgnore lists the unsupported directives that prevent startup, each with advice on what to do instead.
 var unsafeToIgnore = map[string]string{
-	"loadmodule": "Troupe cannot load modules, but has JSON, time series and the probabilistic types built in; " +
+	"loadmodule": "Troupe cannot load modules, but has JSON, search, time series and the probabilistic types built in; " +
 		"replace their arguments with settings such as bf-error-rate and ts-retention-policy, and remove any " +
 		"other module that no client needs",
 	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on " +
@@ -33,7 +33,7 @@ var unsafeToIgnore = map[string]string{
 }
 
 // builtInModules lists the usual file names of the modules whose commands Troupe has.
-var builtInModules = []string{"rejson.so", "librejson.so", "redisbloom.so", "redistimeseries.so"}
+var builtInModules = []string{"rejson.so", "librejson.so", "redisbloom.so", "redistimeseries.so", "redisearch.so"}
 
 // loadsBuiltInModule reports whether d is a loadmodule line that is safe to ignore. A module's arguments would not be.
 func loadsBuiltInModule(d *conf.Directive) bool {
