@@ -34,6 +34,22 @@ func TestIndexDefinitions(t *testing.T) {
 	c.Match("FT.CREATE b PREFIX 1 "+strings.Repeat("x", keyspace.MaxDefinitionBytes/2)+" SCHEMA n NUMERIC", "1 MiB")
 }
 
+func TestCreatingAnIndexNeedsAccessToItsKeys(t *testing.T) {
+	t.Parallel()
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Expect("ACL SETUSER u on nopass +ft.create %R~own:*", "+OK")
+	c.Expect("AUTH u any", "+OK")
+	c.Match("FT.CREATE i SCHEMA n NUMERIC", "NOPERM")
+	c.Expect("FT.CREATE i PREFIX 1 own: SCHEMA n NUMERIC", "+OK")
+}
+
+func TestReturnedPathsAreLimited(t *testing.T) {
+	t.Parallel()
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Expect("FT.CREATE i ON JSON SCHEMA $.n NUMERIC", "+OK")
+	c.Match("FT.SEARCH i * RETURN 10"+strings.Repeat(" $"+strings.Repeat(".a", 15_000), 10), "RETURN exceeds")
+}
+
 // Redis would not have indexed the key, and so would keep it.
 func TestDropIndexKeepsKeysThatWereToBeSkipped(t *testing.T) {
 	t.Parallel()

@@ -21,7 +21,7 @@ const (
 	// index on little data needs no time.
 	smallSourceKeys  = 64
 	smallSourceBytes = 64 << 10
-	// backfillWait is how long a search outside a transaction waits for a backfill.
+	// backfillWait is how long a search waits for a backfill.
 	backfillWait = 5 * time.Second
 )
 

@@ -23,6 +23,7 @@ type part struct {
 	// The owner changes these fields, and other goroutines read them.
 	count, bytes atomic.Int64 // the number of documents, and what the keyspace has been charged for them
 	scanned      atomic.Int64 // the keys that the backfill has visited
+	uncommitted  atomic.Bool  // The part exists only because of changes that source.Expose has indexed.
 	toScan       int          // the keys that the source had at the start
 	complete     bool         // The backfill has ended. Node.mu guards this field and the next.
 	failures     call.Failures

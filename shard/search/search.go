@@ -92,7 +92,9 @@ func (s *Search) Begin() error {
 	if err != nil || s.index == nil || len(s.index.backfills) == 0 || s.target.InfoOnly {
 		return err
 	}
-	if s.target.Locked { // All other clients would wait too.
+	// Under the lock on all keys, all other clients would wait too. That is accepted only for a backfill that the
+	// search's own transaction has started, because a retry would start it again.
+	if s.target.Locked && !s.index.backfills[0].uncommitted.Load() {
 		return s.backfillError()
 	}
 	if s.target.Batched {
@@ -204,7 +206,7 @@ func (s *Search) status() IndexStatus {
 
 // Plan returns the node's statistics for each request of a call. now is in Unix milliseconds.
 func (s *Search) Plan(c call.Call, now int64) ([]index.Statistics, error) {
-	s.requests, s.timeout = c.Requests(), c.Timeout()
+	s.requests, s.timeout = c.Requests(), s.target.Timeout(c.Timeout())
 	if err := s.takeView(); err != nil {
 		return nil, err
 	}

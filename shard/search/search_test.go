@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
@@ -129,7 +130,7 @@ func TestWritesAreNotCopiedWithoutSearches(t *testing.T) {
 
 // fill stores more documents than one step of a backfill indexes, and returns their rows.
 func (f *fixture) fill() (rows []string) {
-	for i := 100; i < 500; i++ {
+	for i := 100; i < 999; i++ {
 		f.DoArgs("hset", fmt.Sprint("doc:", i), "n", "1")
 		rows = append(rows, fmt.Sprint("doc:", i, " 1"))
 	}
@@ -278,5 +279,31 @@ func TestLargeDocumentsLeaveTheEventLoop(t *testing.T) {
 	b.run("hset", "doc:large", "n", "1")
 	if work := f.Engine.IndexingWork(b.saga); work <= engine.InlineElements {
 		t.Errorf("the work of the commit is %d", work)
+	}
+}
+
+func TestTransactionWaitsOnlyForItsOwnBackfill(t *testing.T) {
+	f := newFixture(t)
+	rows, b := f.fill(), f.newBranch()
+	b.run(f.defineCommand()...)
+	b.run("~exposechanges")
+	q := f.newQuery("hash", true)
+	if err := q.Begin(); err != nil {
+		t.Fatal(err)
+	}
+	f.expect(q, rows...)
+	b.end(engine.TaskCommit)
+	if err := f.newQuery("json", true).Begin(); !strings.HasPrefix(fmt.Sprint(err), BackfillPrefix) {
+		t.Fatalf("got %v", err)
+	}
+}
+
+func TestEverySearchHasATimeout(t *testing.T) {
+	for locked, limit := range map[bool]time.Duration{false: maxTimeout, true: maxLockedTimeout} {
+		for requested, want := range map[time.Duration]time.Duration{0: limit, time.Hour: limit, 1: 1} {
+			if got := (Target{Locked: locked}).Timeout(requested); got != want {
+				t.Errorf("locked %t, requested %v: got %v, want %v", locked, requested, got, want)
+			}
+		}
 	}
 }

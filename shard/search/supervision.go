@@ -20,6 +20,22 @@ const (
 	maxSpins = 64
 )
 
+// A search continues even if its client has gone, so these limits apply whatever its TIMEOUT is. The second applies
+// while all keys are locked.
+const (
+	maxTimeout       = 60 * time.Second
+	maxLockedTimeout = 5 * time.Second
+)
+
+// Timeout returns the time limit of a call that has asked for the given one, where 0 asks for the maximum.
+func (t Target) Timeout(requested time.Duration) time.Duration {
+	limit := maxTimeout
+	if t.Locked {
+		limit = maxLockedTimeout
+	}
+	return min(cmp.Or(requested, limit), limit)
+}
+
 // ErrTimeout is the reply to a call that has exceeded its TIMEOUT.
 const ErrTimeout reply.Error = "Timeout limit was reached"
 
@@ -28,7 +44,7 @@ type supervision struct {
 	budget     work.Budget
 	memory     engine.Reservation
 	slices     int
-	timeout    time.Duration // 0 for none
+	timeout    time.Duration
 	firstPause time.Duration // by clock.Clock.Elapsed, or 0 if there has been none
 
 	holdsIndex, holdsShard bool
@@ -54,7 +70,7 @@ func (s *Search) Pause() error {
 		s.slices = max(s.slices, maxInlineSlices)
 	}
 	switch {
-	case s.timeout > 0 && now-s.firstPause > s.timeout:
+	case now-s.firstPause > s.timeout:
 		return ErrTimeout
 	case s.target.Batched && s.slices >= maxInlineSlices:
 		return ErrSlow

@@ -156,7 +156,13 @@ func (s *source) Expose() {
 	if w := s.writers[s.ks.Writer]; w != nil {
 		w.restartsSearches = true
 		w.exposed.add(&w.pending)
+		older := s.parts
 		s.publish(w, &w.pending, s.node.Versions.Load())
+		for _, p := range s.parts {
+			if !p.complete && !slices.Contains(older, p) {
+				p.uncommitted.Store(true)
+			}
+		}
 	}
 }
 
@@ -187,6 +193,11 @@ func (s *source) endWriter(id uint64, w *writer) {
 	s.restartSearchesFor(w)
 	if w.isOpen() {
 		s.node.closeWriter(&w.registration)
+	}
+	if w.exposed.redefined || w.exposed.replaced {
+		for _, p := range s.parts {
+			p.uncommitted.Store(false)
+		}
 	}
 	delete(s.writers, id)
 	w.pending.reset(s.node)

@@ -46,6 +46,9 @@ func create(t *saga.Tx) error {
 	if err != nil {
 		return err
 	}
+	if err := CheckRead(t, def); err != nil {
+		return err
+	}
 	next, err := withIndex(t, tables.newest, def)
 	if err != nil {
 		return err

@@ -20,8 +20,8 @@ type nodes struct {
 	*query
 	id []byte // distinguishes the queries of a batch
 
-	snapshot []byte        // the encoded snapshot, until a round has sent it
-	timeout  time.Duration // 0 for none
+	snapshot []byte // the encoded snapshot, until a round has sent it
+	timeout  time.Duration
 	deadline time.Duration // by Elapsed
 }
 
@@ -57,7 +57,7 @@ func (n *nodes) run() error {
 	if c == nil {
 		return n.writeInfo(def, pins)
 	}
-	n.snapshot, n.timeout = n.chooseSnapshot(pins).append(nil), c.Timeout()
+	n.snapshot, n.timeout = n.chooseSnapshot(pins).append(nil), n.target.Timeout(c.Timeout())
 	return c.Coordinate(n, &work.Budget{Supervisor: n}, n.t.Out)
 }
 
@@ -142,7 +142,7 @@ func (n *nodes) send(argsOf func(node int) [][]byte) (responses [][]byte, err er
 
 // Pause implements work.Supervisor.
 func (n *nodes) Pause() error {
-	if n.timeout > 0 && n.snapshot == nil && n.Elapsed() > n.deadline {
+	if n.snapshot == nil && n.Elapsed() > n.deadline {
 		return search.ErrTimeout
 	}
 	n.t.Mode().RestartIfInterleaved()

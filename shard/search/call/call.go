@@ -23,7 +23,7 @@ type Parser func(def *schema.Index, args [][]byte, resp3 bool) (Call, error)
 type Call interface {
 	// Requests returns the searches that the servers may run. The driver sums their statistics over all parts.
 	Requests() []*index.Request
-	// Timeout returns the time limit of the call, or 0 if the client has asked for none.
+	// Timeout returns the time limit of the call, or 0 if the client has asked for the maximum.
 	Timeout() time.Duration
 	// Coordinate computes the reply. After an error, the caller discards what was written to out.
 	Coordinate(parts Parts, budget *work.Budget, out *reply.Writer) error

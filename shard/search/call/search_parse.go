@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/index"
 	"github.com/troupedb/troupe/shard/search/option"
@@ -18,6 +19,8 @@ const (
 	// maxReturned limits the properties in RETURN, and maxFilters the options FILTER and GEOFILTER.
 	maxReturned = schema.MaxFields
 	maxFilters  = schema.MaxFields
+	// maxReturnBytes limits the size of the list after RETURN, because parsing a path takes 50 times its size.
+	maxReturnBytes = 256 << 10
 )
 
 // searchParser holds the options of FT.SEARCH that can only be resolved once the query has been parsed.
@@ -120,6 +123,9 @@ func (p *searchParser) parseSortBy() error {
 func (p *searchParser) parseReturn() (err error) {
 	p.returnList, err = p.List()
 	p.returnsAll = false
+	if argbuf.Size(p.returnList) > maxReturnBytes {
+		return option.Errorf("RETURN exceeds maximum of %d bytes", maxReturnBytes)
+	}
 	return option.Bad("RETURN", err)
 }
 

@@ -23,9 +23,9 @@ import (
 
 // unsafeToIgnore lists the unsupported directives that prevent startup, each with advice on what to do instead.
 var unsafeToIgnore = map[string]string{
-	"loadmodule": "Troupe cannot load modules, but has JSON, search, time series and the probabilistic types built in; " +
-		"replace their arguments with settings such as bf-error-rate and ts-retention-policy, and remove any " +
-		"other module that no client needs",
+	"loadmodule": "Troupe cannot load modules, but has JSON, search, time series and the probabilistic types " +
+		"built in; replace their arguments with settings such as bf-error-rate and ts-retention-policy, and " +
+		"remove any other module that no client needs",
 	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on " +
 		">PASSWORD ~* &* +@all -flushall`",
 	"sentinel": "Troupe does not need Sentinel and serves Sentinel clients itself; use a redis-server " +
