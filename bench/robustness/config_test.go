@@ -258,8 +258,10 @@ func TestHideUserDataFromLog(t *testing.T) {
 	p := launch(t, configFileEnv, path, "--port", "0")
 	mustDoAt(t, p.addr(t), "ACL", "SETUSER", "canary", "~canary")
 	mustDoAt(t, p.addr(t), "EVAL", "redis.log(redis.LOG_WARNING, KEYS[1])", "1", "canary")
-	eventually(t, "the script's line", func() bool { return strings.Contains(p.stderr.String(), "script log") })
-	if log := p.stderr.String(); strings.Contains(log, "canary") || !strings.Contains(log, "acl|setuser") {
+	for _, line := range []string{"script log", "acl|setuser"} { // They can be written in either order.
+		eventually(t, line, func() bool { return strings.Contains(p.stderr.String(), line) })
+	}
+	if log := p.stderr.String(); strings.Contains(log, "canary") {
 		t.Error(log)
 	}
 }
