@@ -44,6 +44,7 @@ func (x *Index) Args() [][]byte {
 	a.addIf(x.ScoreField != nil, "SCORE_FIELD", x.ScoreField)
 	a.addIf(x.PayloadField != nil, "PAYLOAD_FIELD", x.PayloadField)
 	a = append(a, x.Flags()...)
+	a.addIf(x.HasSkipInitialScan, "SKIPINITIALSCAN")
 	a.addList("STOPWORDS", x.StopWords)
 	a.add("SCHEMA")
 	for i := range x.Fields {
@@ -56,7 +57,6 @@ func (x *Index) Args() [][]byte {
 func (x *Index) Flags() [][]byte {
 	var a arguments
 	a.addIf(x.NoFrequencies, "NOFREQS")
-	a.addIf(x.HasSkipInitialScan, "SKIPINITIALSCAN")
 	a.addIf(x.NoFields, "NOFIELDS")
 	a.addIf(x.NoOffsets, "NOOFFSETS")
 	a.addIf(x.NoHighlight, "NOHL")
