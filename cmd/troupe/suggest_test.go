@@ -36,7 +36,7 @@ const suggestPassword = "never-printed"
 func runAsUser(t *testing.T, line string) (string, error) {
 	t.Helper()
 	stdin := strings.NewReader(suggestPassword + "\n")
-	if strings.HasPrefix(line, "redis-cli") || strings.HasPrefix(line, "kill ") {
+	if regexp.MustCompile(`^(redis-cli|kill|printf) `).MatchString(line) {
 		shell := exec.CommandContext(t.Context(), "sh", "-c", line)
 		shell.Stdin = stdin
 		out, err := shell.CombinedOutput()
