@@ -3,6 +3,7 @@ package coordinator
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -31,12 +32,26 @@ func TestModesAgree(t *testing.T) {
 	slowtest.Skip(t)
 	a, b := newFixture(t, 5), newFixture(t, 5)
 	checkNodesAgree(t, a, b, func(c *saga.Call) string {
+		if searches(c) { // A search needs a coordinator within a transaction, and in order to wait for a backfill.
+			return a.inline(c)
+		}
 		for !a.runner.Inline(c) { // A shard may still be finishing a message.
 			runtime.Gosched()
 		}
 		return flattenReply(c.Out.Buf)
 	}, b.submit)
 }
+
+// searches reports whether a call names a command that queries an index, if only in a script.
+func searches(c *saga.Call) bool {
+	args := c.Args
+	for _, q := range c.Queue {
+		args = slices.Concat(args, q.Args)
+	}
+	return slices.ContainsFunc(args, searchCommand.Match)
+}
+
+var searchCommand = regexp.MustCompile(`FT\.(SEARCH|AGGREGATE|HYBRID)`)
 
 // TestModesAgreeWhenBusy runs the lines in whichever mode is possible while another client keeps locking the mailboxes
 // and read-locking the keys.

@@ -118,10 +118,13 @@ func TestMisroutedSagaRequests(t *testing.T) {
 			true},
 		"a waiter for another shard": {
 			step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, remoteKey}}), false},
-		"a lock":                             {lock(engine.Lock{}, localKey), true},
-		"a lock for another shard":           {lock(engine.Lock{}, remoteKey), false},
-		"a serve lock for another shard":     {lock(engine.Lock{Serve: true}, remoteKey), false},
-		"an impossible shard":                {run(engine.Work{Shard: topology.MaxShards}), false},
+		"a lock":                         {lock(engine.Lock{}, localKey), true},
+		"a lock for another shard":       {lock(engine.Lock{}, remoteKey), false},
+		"a serve lock for another shard": {lock(engine.Lock{Serve: true}, remoteKey), false},
+		"an impossible shard":            {run(engine.Work{Shard: engine.WholeNode + 1}), false},
+		"a shard command as a node step": {run(engine.Work{Shard: engine.WholeNode, Steps: []engine.SagaStep{
+			{Cmd: get, Key: 1, Args: [][]byte{nil, remoteKey}},
+		}}), true},
 		"a waiter removal for another shard": {encode(kindRemoveWaiter, 0, misrouted.append(nil)), true},
 		"an unwatch for another shard":       {encode(kindUnwatch, 0, misrouted.append(nil)), true},
 		"an unknown topic":                   {encode(kindMessage, 1, []byte{'?'}), false},
