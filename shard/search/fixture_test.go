@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"log/slog"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -44,7 +45,9 @@ func newFixture(t *testing.T) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.Visit(func() {}) // The actor has started, and leaves the engine to the test.
+	for !h.TryVisit(func() {}) { // Once the actor is idle, it leaves the engine to the test.
+		runtime.Gosched()
+	}
 	shards.Append(h)
 	t.Cleanup(f.node.Stop)
 	f.open()
