@@ -72,7 +72,10 @@ func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ..
 	t.Cleanup(func() {
 		var keyspaces []*keyspace.Keyspace
 		for _, h := range node.Shards.All() {
-			h.TestingCall(func(e *engine.Engine) { keyspaces = append(keyspaces, e.KS) })
+			h.TestingCall(func(e *engine.Engine) {
+				e.KS.DetachIndexes() // Only the shard may do this, and its actor may still run during Close.
+				keyspaces = append(keyspaces, e.KS)
+			})
 		}
 		node.Stop()
 		for _, ks := range keyspaces {
