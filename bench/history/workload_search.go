@@ -233,7 +233,7 @@ func (s *session) searchGroup(group int) request {
 	return searchRegisters(s.searchIndex(), kind, keys)
 }
 
-// searchRegisters reads the registers of one kind. One that is not found has the initial value.
+// searchRegisters reads the registers of one kind. A register that the search does not find has its initial value.
 func searchRegisters(index, kind string, keys []string) request {
 	r := request{commands: [][]string{sortedSearch(index, "@kind:{"+kind+"}", "version")}}
 	for _, key := range keys {

@@ -1,5 +1,5 @@
 // Package search keeps the search indexes of one node up to date, and lets a query read them at a snapshot. See
-// docs/internals/search.md. The packages below this one parse, index and match, and know nothing about shards.
+// docs/internals/search.md. Its subpackages parse, index and match, and know nothing about shards.
 //
 // A Node has one sharedIndex for each definition. Each keyspace on the node is a source, which observes the changes of
 // its writers and has a part in each of those indexes. A Search pins a version, waits for the open writers, and then

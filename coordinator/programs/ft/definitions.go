@@ -78,7 +78,7 @@ func (s *shardTables) store(next *keyspace.Definitions) {
 	s.newest, s.stamps = next, slices.Repeat([]definitions.Stamp{definitions.StampOf(next)}, len(s.stamps))
 }
 
-// Reconcile takes the lock on all keys, copies the newest table of definitions to the shards that have another one, and
+// Reconcile takes the lock on all keys, copies the newest table of definitions to the shards whose table differs, and
 // returns it. It may write even for a read-only command, which therefore must not share its locks.
 func Reconcile(t *saga.Tx) *keyspace.Definitions {
 	s := lockTables(t)

@@ -129,7 +129,8 @@ func (req *request) execute(srv *session.Server) []byte {
 	return out.Buf
 }
 
-// mayRead returns a test for the prefixes that the user may search now, whoever has opened the cursor.
+// mayRead returns a test for the prefixes that the user may search now. It does not matter which user opened the
+// cursor.
 func (req *request) mayRead(srv *session.Server) func(prefix string) bool {
 	if req.User == nil {
 		return func(string) bool { return true }

@@ -63,15 +63,15 @@ func (g *Graph) nodeAfter(id uint32) uint32 {
 func (e *editor) keepPaths(removed uint32, former []uint32) (unpaired []uint32) {
 	var nearer []uint32
 	for _, m := range e.rank(removed, former) {
-		id, partner := m.ID(), -1
+		id, nearest := m.ID(), -1
 		if !slices.ContainsFunc(nearer, func(other uint32) bool { return !e.canLink(id, other) }) {
-			partner = e.nearestPartner(id, nearer)
+			nearest = e.nearestLinkable(id, nearer)
 		}
-		if partner < 0 {
+		if nearest < 0 {
 			unpaired = append(unpaired, id)
 		} else {
-			e.Link(edge(id, nearer[partner], e.layer))
-			unpaired = slices.DeleteFunc(unpaired, func(other uint32) bool { return other == nearer[partner] })
+			e.Link(edge(id, nearer[nearest], e.layer))
+			unpaired = slices.DeleteFunc(unpaired, func(other uint32) bool { return other == nearer[nearest] })
 		}
 		nearer = append(nearer, id)
 	}
@@ -84,7 +84,7 @@ func (e *editor) pairUp(nodes []uint32) {
 	for waiting := slices.Clone(nodes); len(waiting) > 1; {
 		id := waiting[0]
 		waiting = waiting[1:]
-		if i := e.nearestPartner(id, waiting); i >= 0 {
+		if i := e.nearestLinkable(id, waiting); i >= 0 {
 			e.Link(edge(id, waiting[i], e.layer))
 			waiting = slices.Delete(waiting, i, i+1)
 		}
@@ -96,7 +96,7 @@ func (e *editor) pairUp(nodes []uint32) {
 func (e *editor) bridge(nodes []uint32) {
 	for _, id := range nodes {
 		for e.isSparse(id) && e.allowance > 0 {
-			i := e.nearestPartner(id, nodes)
+			i := e.nearestLinkable(id, nodes)
 			if i < 0 {
 				break
 			}
@@ -111,9 +111,9 @@ func (e *editor) bridge(nodes []uint32) {
 
 const minCandidates = 2
 
-// nearestPartner returns the index of the nearest candidate to which a node can be linked, or -1 if there is none. Once
-// the allowance is spent, it considers only the first minCandidates.
-func (e *editor) nearestPartner(id uint32, candidates []uint32) int {
+// nearestLinkable returns the index of the nearest candidate to which a node can be linked, or -1 if there is none.
+// Once the allowance is spent, it considers only the first minCandidates.
+func (e *editor) nearestLinkable(id uint32, candidates []uint32) int {
 	index, nearest := -1, Match(math.MaxInt64)
 	for i, candidate := range candidates {
 		if i >= minCandidates && e.allowance <= 0 {

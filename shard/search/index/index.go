@@ -54,7 +54,8 @@ func (x *Index) addTextField(f *schema.Field) {
 	}
 }
 
-// Add adds an entry. previous is None or an entry of the same document, which stays and lends its unchanged vectors.
+// Add adds an entry. previous is None or an earlier entry of the same document. That entry stays in the index, and the
+// new entry shares its unchanged vectors.
 func (x *Index) Add(r *Record, previous ID) ID {
 	id := x.entries.add(r.entry)
 	terms := make([]termID, 0, usualTerms)

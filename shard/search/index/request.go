@@ -77,7 +77,7 @@ type Hit struct {
 	ID    ID
 	Key   string
 	Score float64
-	// Distances has an element for each of Query.Yields, which is NaN if the entry does not match that clause.
+	// Distances holds the distance for each vector clause in Query.Yields, or NaN if the entry does not match it.
 	Distances []float64
 }
 

@@ -157,7 +157,7 @@ type sorter struct {
 	limit int
 	rows  []numberedRow
 	added int
-	bound Row // Once rows have been dropped, only a row before this one can be needed.
+	bound Row // Once rows have been dropped, only rows that sort before bound can be in the result.
 }
 
 // A numberedRow has its position in the input, which breaks ties.
