@@ -56,7 +56,13 @@ func TestIndexesSurvive(t *testing.T) {
 	late := c.addNode()
 	late.dir = t.TempDir()
 	c.start(c.nodes[2], late)
-	c.awaitBalanced(c.nodes...)
+	c.await("the moves", func() string { // After the splits, balanced nodes can have different numbers of shards.
+		st := first.mustStatus()
+		if m := memberOf(st, late.name); m == nil || m.Shards == 0 || len(st.Planned)+len(st.Moves) > 0 {
+			return fmt.Sprintf("new node %+v, planned %v, moving %v", m, st.Planned, st.Moves)
+		}
+		return ""
+	})
 	expect("moves")
 	for _, n := range c.nodes {
 		n.kill()
