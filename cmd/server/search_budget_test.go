@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -13,28 +12,40 @@ import (
 // Each query visits billions of values. It ends early only if it notices its timeout, or if another client of the same
 // event loop is served meanwhile and drops the index.
 func TestExpensiveSearchesLeaveTheEventLoop(t *testing.T) {
-	const documents, depth, slowPath = 4000, 60, "$..*..*..*..x"
-	fill := fmt.Sprintf("x%d JSON.SET doc:# $ %s%s", documents, strings.Repeat("[", depth), strings.Repeat("]", depth))
+	nested := strings.Repeat("[", 60) + strings.Repeat("]", 60)
+	fill := `x4000 JSON.SET doc:# $ {"v":[#],"a":` + nested + "}"
+	const load, vector = " 1 $..*..*..*..x LIMIT 0 4000", " PARAMS 2 p abcd"
 	for size := 1; size <= 2; size++ {
 		nodes, _ := startStaticCluster(t, size, 4, false, func(c *server.Config) { c.Loops = 1 })
 		startCommands(t, nodes[0], expandCommands(fill, ""))()
-		for _, query := range []string{"FT.SEARCH i * RETURN", "FT.AGGREGATE i * LOAD"} {
-			query = fmt.Sprint(query, " 1 ", slowPath, " LIMIT 0 ", documents, " TIMEOUT ")
+		for _, query := range []string{
+			"FT.SEARCH i * RETURN" + load, "FT.AGGREGATE i * LOAD" + load,
+			"FT.SEARCH i *=>[KNN_4000_@v_$p] RETURN" + load + vector + " DIALECT 2",
+			"FT.HYBRID i SEARCH * VSIM @v $p KNN 2 K 4000 COMBINE RRF 2 WINDOW 4000 LOAD" + load + vector,
+		} {
 			c, bystander := servertest.Dial(t, nodes[0]), servertest.Dial(t, nodes[0])
 			createAndWait(t, bystander)
-			c.Send(query + "0")
+			c.SendArgs(withTimeout(query, "0")...)
 			eventually(t, "the query runs", func() bool { return !hasInfo(bystander, "number_of_uses :0") })
 			bystander.Expect("JSON.SET doc:0 $ 1", "+OK")
 			bystander.Expect("FT.DROPINDEX i", "+OK")
 			if got := c.Read(); !strings.Contains(got, "No such index") {
-				t.Fatalf("%s0 on %d nodes: got %.200s", query, size, got)
+				t.Fatalf("%s on %d nodes: got %.200s", query, size, got)
 			}
 
 			createAndWait(t, bystander)
-			expectTimeoutInEachForm(c, strings.Fields(query+"1"))
+			expectTimeoutInEachForm(c, withTimeout(query, "1"))
 			bystander.Expect("FT.DROPINDEX i", "+OK")
 		}
 	}
+}
+
+// withTimeout returns the arguments of a query, in which an underscore stands for a space.
+func withTimeout(query, milliseconds string) (args []string) {
+	for word := range strings.FieldsSeq(query) {
+		args = append(args, strings.ReplaceAll(word, "_", " "))
+	}
+	return append(args, "TIMEOUT", milliseconds)
 }
 
 func hasInfo(c *servertest.Client, entry string) bool {
@@ -42,7 +53,7 @@ func hasInfo(c *servertest.Client, entry string) bool {
 }
 
 func createAndWait(t *testing.T, c *servertest.Client) {
-	c.Expect("FT.CREATE i ON JSON SCHEMA $.n NUMERIC", "+OK")
+	c.Expect("FT.CREATE i ON JSON SCHEMA $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2", "+OK")
 	eventually(t, "the backfill ends", func() bool { return hasInfo(c, "indexing :0") })
 }
 

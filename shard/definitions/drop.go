@@ -20,12 +20,15 @@ var dropSpec = stepSpec(903, "~dropdocuments", 4, command.Write)
 
 const (
 	// scanBatch is the number of keys that are visited between two checks of the work.
-	scanBatch = 8
-	// analyzedBytesPerElement converts the size of a document to the work of analyzing it.
-	analyzedBytesPerElement = 16
+	scanBatch = 4
+	// workPerElement converts the units of a work.Budget to elements.
+	workPerElement = 5
 )
 
 func dropDocuments(c *engine.Ctx) {
+	if c.KS.Len(0) > 0 && c.ExceedsChangeBudget(engine.InlineElements+1) { // Even a small document can take long.
+		return
+	}
 	encoded, _ := c.KS.Definitions().Get(keyspace.IndexDefinition, string(c.Args[1]))
 	def, err := schema.Decode(encoded)
 	if err != nil {
@@ -34,15 +37,12 @@ func dropDocuments(c *engine.Ctx) {
 	}
 	position, _ := num.ParseUint(c.Args[2])
 	limit, _ := num.ParseInt(c.Args[3])
-	keys, next, elements := scanCovered(c.KS, def, position, int(limit))
-	if c.ExceedsChangeBudget(elements) {
-		return
-	}
+	keys, next := scanIndexed(c.KS, def, position, int(limit))
 	defer func(own keyspace.Key) { c.Key = own }(c.Key)
 	for _, name := range keys {
 		c.KS.Key(&c.Key, 0, name)
 		r := c.KS.Peek(&c.Key)
-		if isIndexed(c.KS, def, r) {
+		if r != 0 {
 			c.KS.Remove(&c.Key, r)
 			c.Changed(engine.NotifyGeneric, "del")
 		}
@@ -50,34 +50,35 @@ func dropDocuments(c *engine.Ctx) {
 	c.Out.Int(int64(next))
 }
 
-// scanCovered returns the next keys that have a prefix of the index, and the work of finding and analyzing them. next
-// is 0 at the end of the shard.
-func scanCovered(
-	ks *keyspace.Keyspace, def *schema.Index, position uint64, limit int,
-) (keys [][]byte, next uint64, elements int) {
+// scanIndexed returns the next keys that the index can hold, after about limit elements of work. next is 0 at the end
+// of the shard.
+func scanIndexed(ks *keyspace.Keyspace, def *schema.Index, position uint64, limit int) (keys [][]byte, next uint64) {
 	first, slots, _ := ks.Params()
-	for elements < limit {
+	for elements := 0; elements < limit; elements++ {
 		position = ks.Scan(0, position, scanBatch, func(r data.Ref) {
-			elements += len(def.Prefixes)
-			if name := ks.Arena.Key(r); def.Covers(name) {
-				keys = append(keys, bytes.Clone(name))
-				elements += len(def.Fields) + int(ks.MemBytes(r))/analyzedBytesPerElement
+			work := 0
+			if isIndexed(ks, def, r, &work) {
+				keys = append(keys, bytes.Clone(ks.Arena.Key(r)))
 			}
+			elements += len(def.Prefixes) + work/workPerElement
 		})
 		if position >= uint64(first+slots)<<data.ScanBits {
-			return keys, 0, elements
+			return keys, 0
 		}
-		elements++ // The batch may have had only expired keys.
 	}
-	return keys, position, elements
+	return keys, position
 }
 
-// isIndexed reports whether an index can hold the value in record r.
-func isIndexed(ks *keyspace.Keyspace, def *schema.Index, r data.Ref) bool {
+// isIndexed reports whether an index can hold record r, and stores the work of finding that out.
+func isIndexed(ks *keyspace.Keyspace, def *schema.Index, r data.Ref, work *int) bool {
+	if !def.Covers(ks.Arena.Key(r)) {
+		return false
+	}
 	doc, ok := stored.Open(ks, r)
 	if !ok || doc.IsJSON() != def.OnJSON {
 		return false
 	}
+	doc.Work = work
 	_, err := index.Analyze(def, "", doc)
 	return err == nil
 }

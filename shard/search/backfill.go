@@ -7,14 +7,14 @@ import (
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/work"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
 const (
-	// backfillStepBytes is how much one step adds to an index, which takes about 100 µs. A key that is only visited
-	// counts as visitBytes.
-	backfillStepBytes = 4 << 10
-	visitBytes        = 8
+	// backfillStepWork is the allowance of one step, which takes about 100 µs. Visiting a key counts as visitWork.
+	backfillStepWork = work.Slice / 2
+	visitWork        = 4
 	// backfillScanKeys is about the number of keys after which a step checks its limit.
 	backfillScanKeys = 4
 	// smallSourceKeys and smallSourceBytes limit the size of a source whose first step is taken at once, so that a new
@@ -33,7 +33,7 @@ func (s *source) Backfill() (hasMore bool) {
 	}
 	for _, p := range s.parts {
 		p.charge(0)
-		hasMore = hasMore || !p.complete && p.backfill()
+		hasMore = hasMore || !p.complete && p.backfillStep()
 	}
 	return hasMore
 }
@@ -41,16 +41,48 @@ func (s *source) Backfill() (hasMore bool) {
 // startBackfills does as much of the backfills as a commit has time for. If the writer has written all keys, that is
 // all of them, because it would also have indexed them if the definitions had existed before.
 func (s *source) startBackfills(hasWrittenAll bool) {
-	isSmall := s.ks.Len(0)*len(s.parts) <= smallSourceKeys && s.ks.Arena.Footprint() <= smallSourceBytes
+	keys, bytes := s.ks.Len(0), s.ks.Arena.Footprint()
+	switch {
+	case hasWrittenAll:
+		s.allowance.addDocuments(keys, bytes)
+	case keys*len(s.parts) <= smallSourceKeys && bytes <= smallSourceBytes:
+		s.allowance.work = len(s.parts) * backfillStepWork
+	default:
+		return
+	}
 	for _, p := range s.parts {
-		for more := hasWrittenAll || isSmall; more && !p.complete; {
-			more = p.backfill() && hasWrittenAll
+		if !p.complete {
+			p.backfill()
 		}
 	}
 }
 
-// backfill takes one step of an incomplete part. It does nothing and returns false while the node has no memory to
-// spare, and while an uncommitted flush or swap hides the keys.
+// postpone makes the backfill visit a key, which the caller must then remove from the index.
+func (p *part) postpone(key string) {
+	s := p.source
+	slot := uint64(s.ks.SlotOf([]byte(key)))
+	start, end := slot<<data.ScanBits, (slot+1)<<data.ScanBits
+	if !p.complete {
+		p.cursor, p.end = min(p.cursor, start), max(p.end, end)
+		return
+	}
+	p.cursor, p.end = start, end
+	p.scanned.Store(0)
+	s.node.mu.Lock()
+	defer s.node.mu.Unlock()
+	p.toScan, p.complete, s.node.summary = s.ks.Len(0), false, nil
+	if s.isServed() {
+		s.node.revokePinsLocked()
+	}
+}
+
+func (p *part) backfillStep() (progressed bool) {
+	p.source.allowance = allowance{work: backfillStepWork}
+	return p.backfill()
+}
+
+// backfill spends the source's allowance on an incomplete part. It does nothing and returns false while the node has no
+// memory to spare, and while an uncommitted flush or swap hides the keys.
 func (p *part) backfill() (progressed bool) {
 	s := p.source
 	for _, w := range s.writers {
@@ -58,20 +90,18 @@ func (p *part) backfill() (progressed bool) {
 			return false
 		}
 	}
-	if !s.node.opts.Memory.Fits(backfillStepBytes) {
-		return false
-	}
 	first, count, _ := s.ks.Params()
-	end, before, visited := uint64(first+count)<<data.ScanBits, p.estimate, int64(0)
-	for p.cursor < end && p.estimate-before+visited*visitBytes < backfillStepBytes {
-		p.cursor = s.ks.Scan(0, p.cursor, backfillScanKeys, p.backfillKey)
-		visited += backfillScanKeys
+	a, end := &s.allowance, min(p.end, uint64(first+count)<<data.ScanBits)
+	for p.cursor < end {
+		if a.work <= 0 || !s.node.opts.Memory.Fits(a.grown) {
+			return progressed
+		}
+		p.cursor, progressed = s.ks.Scan(0, p.cursor, backfillScanKeys, p.backfillKey), true
+		a.work -= backfillScanKeys * visitWork
 	}
-	if p.cursor >= end {
-		s.node.mu.Lock()
-		defer s.node.mu.Unlock()
-		p.complete, s.node.summary = true, nil
-	}
+	s.node.mu.Lock()
+	defer s.node.mu.Unlock()
+	p.complete, s.node.summary = true, nil
 	return true
 }
 
@@ -89,7 +119,11 @@ func (p *part) backfillKey(r data.Ref) {
 			return
 		}
 	}
-	p.put(string(name), r, txn.Version{})
+	key := string(name)
+	record := p.analyze(key, r)
+	size := sizeOf(record)
+	p.source.allowance.grown += int64(size)
+	p.put(key, record, size, txn.Version{})
 }
 
 // completeBackfills runs the backfills of the search's index until they end or the deadline passes. That is several
@@ -97,13 +131,12 @@ func (p *part) backfillKey(r data.Ref) {
 func (s *Search) completeBackfills(deadline time.Duration) error {
 	for _, b := range s.index.backfills {
 		for complete := false; !complete; {
-			if s.node.opts.Clock.Elapsed() >= deadline || !s.node.opts.Memory.Fits(backfillStepBytes) {
+			if s.node.opts.Clock.Elapsed() >= deadline || !s.node.opts.Memory.Fits(0) {
 				return s.backfillError()
 			}
-			s.caller.Detach()
 			runtime.Gosched()
-			err := s.visit(b.shard, func(*source) error {
-				progressed := b.complete || b.backfill()
+			err := s.callShard(b.shard, func(*source) error {
+				progressed := b.complete || b.backfillStep()
 				if !progressed {
 					return ErrOutdated
 				}
@@ -124,7 +157,7 @@ const BackfillPrefix = "LOADING "
 func (s *Search) backfillError() reply.Error {
 	status := s.status()
 	text := fmt.Sprintf("The index is still being built, and is %d%% complete on one node", int(100*status.Progress()))
-	if !s.node.opts.Memory.Fits(backfillStepBytes) {
+	if !s.node.opts.Memory.Fits(0) {
 		text += ", which needs more memory to continue"
 	}
 	return reply.Error(BackfillPrefix + text)

@@ -14,10 +14,10 @@ const (
 
 // KeyWork implements keyspace.IndexSource.
 func (s *source) KeyWork(k *keyspace.Key, addedBytes int) int {
-	indexes := 0
+	indexes, fields := 0, 0
 	for _, p := range s.parts {
 		if k.DB == 0 && p.index.def.Covers(k.Name) {
-			indexes++
+			indexes, fields = indexes+1, fields+len(p.index.def.Fields)
 		}
 	}
 	if indexes == 0 {
@@ -30,7 +30,7 @@ func (s *source) KeyWork(k *keyspace.Key, addedBytes int) int {
 	default:
 		return 0
 	}
-	return indexes * (elementsPerDocument + addedBytes/bytesPerElement)
+	return fields + indexes*(elementsPerDocument+addedBytes/bytesPerElement)
 }
 
 // CommitWork implements keyspace.IndexSource. It stops counting once the work is too much for an event loop.

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/search/call"
 	"github.com/troupedb/troupe/shard/search/index"
 	"github.com/troupedb/troupe/shard/search/stored"
@@ -16,17 +17,20 @@ type part struct {
 	index  *sharedIndex
 
 	// These fields belong to the source's owner.
-	documents map[string]*indexedKey
-	cursor    uint64 // the position at which the backfill continues
-	estimate  int64  // the sum of the documents' bytes
+	documents   map[string]*indexedKey
+	cursor, end uint64 // the range of scan positions that the backfill has yet to visit
+	users       int    // the source, and a writer whose abort would restore the part
+	estimate    int64  // the sum of the documents' bytes
 
 	// The owner changes these fields, and other goroutines read them.
 	count, bytes atomic.Int64 // the number of documents, and what the keyspace has been charged for them
 	scanned      atomic.Int64 // the keys that the backfill has visited
-	uncommitted  atomic.Bool  // The part exists only because of changes that source.Expose has indexed.
-	toScan       int          // the keys that the source had at the start
-	complete     bool         // The backfill has ended. Node.mu guards this field and the next.
-	failures     call.Failures
+	uncommitted  atomic.Bool  // The part is incomplete only because of changes that source.Expose has indexed.
+
+	// The owner changes these fields under Node.mu.
+	toScan   int  // the keys that the source had at the start of the backfill
+	complete bool // The backfill has ended.
+	failures call.Failures
 
 	// sharedIndex.mu guards these fields.
 	entries entrySet
@@ -39,25 +43,49 @@ type indexedKey struct {
 	bytes uint32   // the estimated size
 }
 
+// size returns 0 if k is nil.
+func (k *indexedKey) size() int {
+	if k == nil {
+		return 0
+	}
+	return int(k.bytes)
+}
+
 // indexedKeyBytes is about the size of an indexedKey and of its element of part.documents.
 const indexedKeyBytes = 44
 
 func newPart(s *source, x *sharedIndex) *part {
-	p := &part{source: s, index: x, toScan: s.ks.Len(0), complete: s.ks.Len(0) == 0}
-	if s.isServed() {
-		x.post(update{kind: showPart, part: p})
-	}
-	return p
+	return &part{source: s, index: x, end: keyspace.ScanEnd, toScan: s.ks.Len(0), complete: s.ks.Len(0) == 0}
 }
 
-// put indexes the value in record r, or removes the key from the index if that is 0 or no suitable document. It charges
-// the keyspace at once, because eviction would overshoot if deletions took effect only when the index applies them.
-func (p *part) put(key string, r data.Ref, version txn.Version) {
-	record, err := p.analyze(key, r)
-	if err != nil {
-		p.recordFailure(key, err)
+// update passes a write to the index. r is the key's record, or 0 if it has none.
+func (p *part) update(key string, r data.Ref, version txn.Version) {
+	a := &p.source.allowance
+	if r == 0 || a.work > 0 {
+		record := p.analyze(key, r)
+		size := sizeOf(record)
+		fits := a.grow(p.source.node.opts.Memory, record, size-p.documents[key].size())
+		if fits {
+			p.put(key, record, size, version)
+			return
+		}
 	}
-	doc, size := p.documents[key], 0
+	p.postpone(key)
+	p.put(key, nil, 0, version)
+}
+
+// sizeOf returns the estimated size of a key that has the given record, which may be nil.
+func sizeOf(record *index.Record) int {
+	if record == nil {
+		return 0
+	}
+	return record.MemBytes() + indexedKeyBytes
+}
+
+// put gives a key an entry for record, or removes the key from the index if that is nil. It charges
+// the keyspace at once, because eviction would overshoot if deletions took effect only when the index applies them.
+func (p *part) put(key string, record *index.Record, size int, version txn.Version) {
+	doc := p.documents[key]
 	switch {
 	case record == nil && doc == nil:
 		return
@@ -69,30 +97,34 @@ func (p *part) put(key string, r data.Ref, version txn.Version) {
 		}
 		doc = &indexedKey{id: index.None}
 		p.documents[key] = doc
-		fallthrough
-	default:
-		size = record.MemBytes() + indexedKeyBytes
 	}
-	previous := int(doc.bytes)
+	previous := doc.size()
 	doc.bytes = uint32(size)
 	p.charge(int64(size - previous))
 	p.index.post(update{kind: putDocument, part: p, key: doc, record: record, bytes: previous + size, version: version})
 }
 
-// analyze returns nil and no error if record r holds no document of the index's type. A panic counts as an error,
-// because every replica analyzes the same value.
-func (p *part) analyze(key string, r data.Ref) (record *index.Record, err error) {
+// analyze returns nil unless record r holds a document that the index can have. It spends the source's allowance.
+func (p *part) analyze(key string, r data.Ref) *index.Record {
+	s, spent := p.source, 0
+	record, err := p.tryAnalyze(key, r, &spent)
+	s.allowance.work -= spent
+	if err != nil {
+		s.node.mu.Lock()
+		defer s.node.mu.Unlock()
+		p.failures.Record(key, err, s.ks.Now())
+	}
+	return record
+}
+
+// tryAnalyze turns a panic into an error, because every replica analyzes the same value.
+func (p *part) tryAnalyze(key string, r data.Ref, spent *int) (record *index.Record, err error) {
 	defer p.source.node.containPanic(&err)
 	if doc, ok := stored.Open(p.source.ks, r); ok && doc.IsJSON() == p.index.def.OnJSON {
+		doc.Work = spent
 		record, err = index.Analyze(p.index.def, key, doc)
 	}
 	return record, err
-}
-
-func (p *part) recordFailure(key string, err error) {
-	p.source.node.mu.Lock()
-	defer p.source.node.mu.Unlock()
-	p.failures.Record(key, err, p.source.ks.Now())
 }
 
 // charge accounts for a change of the documents, which has added the given number of bytes to their estimated size.
@@ -121,8 +153,12 @@ func (p *part) narrow() {
 	p.index.post(u)
 }
 
-// drop removes the part from its index. If the node serves the source, all pins must have been revoked.
-func (p *part) drop() {
+// release removes the part from its index if the caller is its last user. The part must be hidden by then.
+func (p *part) release() {
+	p.users--
+	if p.users > 0 {
+		return
+	}
 	p.documents = nil
 	p.charge(-p.estimate)
 	p.index.post(update{kind: dropPart, part: p})

@@ -191,12 +191,19 @@ func (f *fixture) expectAtOnce(rows ...string) {
 	f.expect(f.begin("hash"), rows...)
 }
 
-func TestAbortedFlushRebuildsNothing(t *testing.T) {
-	f := newFixture(t)
-	rows, b := f.fill(), f.newBranch()
-	b.run("~flushdb")
-	b.end(engine.TaskAbort)
-	f.expectAtOnce(rows...)
+func TestAbortRebuildsNothing(t *testing.T) {
+	for _, commands := range []string{
+		"~flushdb", "~flushdb;~exposechanges", "~swapdb 0 1;hset doc:1 n 1;~exposechanges;~swapdb 0 2;~exposechanges",
+		"hset doc:100 n 2;~exposechanges;hdel doc:101 n;~flushdb;~exposechanges;hset doc:102 n 3",
+	} {
+		f := newFixture(t)
+		rows, b := f.fill(), f.newBranch()
+		for command := range strings.SplitSeq(commands, ";") {
+			b.run(strings.Fields(command)...)
+		}
+		b.end(engine.TaskAbort)
+		f.expectAtOnce(rows...)
+	}
 }
 
 func TestPromotionRebuildsNothing(t *testing.T) {
@@ -264,11 +271,11 @@ func TestLargeDocumentsLeaveTheEventLoop(t *testing.T) {
 	for command, want := range map[string]bool{
 		"hset|doc:large|n|1": true, "hset|doc:new|t|" + large: true,
 		"hset|doc:small|n|1": false, "hset|other|t|" + large: false,
-		"hget|doc:large|n": false, "rpush|doc:list|a": false,
+		"hget|doc:large|n": false, "rpush|doc:list|a": false, "~dropdocuments|hash|0|1": true,
 	} {
 		args := bytes.Split([]byte(command), []byte("|"))
 		abandoned := f.Engine.Handle(&engine.Request{
-			Cmd: f.Table.Lookup(args[0]), Args: args, Key: 1, Slot: slot.Of(args[1]), Now: f.Now,
+			Cmd: f.Table.Find(string(args[0])), Args: args, Key: 1, Slot: slot.Of(args[1]), Now: f.Now,
 			Out: &reply.Writer{Proto: reply.RESP2}, MaxElements: engine.InlineElements,
 		})
 		if abandoned != want {

@@ -107,7 +107,7 @@ const (
 	dropDocuments            // of a hidden part
 	showPart
 	hidePart
-	dropPart
+	dropPart // which is hidden
 )
 
 // updateQueue holds the updates that were posted while the index was in use. It is safe for concurrent use.
@@ -187,7 +187,6 @@ func (x *sharedIndex) apply(u *update) {
 			x.garbage.Add(key.id)
 		}
 	case u.kind == dropPart:
-		x.setVisible(p, false)
 		x.garbage.Or(&p.entries.ids)
 	default:
 		x.setVisible(p, u.kind == showPart)

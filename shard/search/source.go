@@ -1,7 +1,6 @@
 package search
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/data"
@@ -17,9 +16,10 @@ type source struct {
 	ks           *keyspace.Keyspace
 	endObserving func() // nil unless the source has parts or writers
 
-	writers map[uint64]*writer // those that have changed anything of interest, by keyspace.Keyspace.Writer
-	spare   *writer            // one that has ended, for reuse
-	saved   savedValues
+	writers   map[uint64]*writer // those that have changed anything of interest, by keyspace.Keyspace.Writer
+	spare     *writer            // one that has ended, for reuse
+	saved     savedValues
+	allowance allowance
 
 	// The owner changes the remaining fields under Node.mu, so that the node can read them.
 	parts   []*part
@@ -39,9 +39,7 @@ func (s *source) isServed() bool { return s.serving != serving{} }
 // Serve implements keyspace.IndexSource.
 func (s *source) Serve(shard int, epoch uint64, available bool) {
 	if !s.isServed() {
-		for _, p := range s.parts {
-			p.index.post(update{kind: showPart, part: p})
-		}
+		postEach(showPart, s.parts)
 	}
 	s.setServing(serving{shard, epoch, available})
 }
@@ -50,14 +48,18 @@ func (s *source) Serve(shard int, epoch uint64, available bool) {
 func (s *source) StopServing() {
 	if s.isServed() {
 		s.setServing(serving{})
-		for _, p := range s.parts {
-			p.index.post(update{kind: hidePart, part: p})
-		}
+		postEach(hidePart, s.parts)
 	}
 	for id := range s.writers { // Whatever they have changed is now part of the data.
 		s.Commit(id, s.node.Versions.Load())
 	}
 	s.saved.trim(s.node, s.node.Versions.Load())
+}
+
+func postEach(kind updateKind, parts []*part) {
+	for _, p := range parts {
+		p.index.post(update{kind: kind, part: p})
+	}
 }
 
 func (s *source) setServing(next serving) {
@@ -84,7 +86,7 @@ func (s *source) Close() {
 		s.endWriter(id, w)
 	}
 	s.saved.trim(s.node, s.node.Versions.Load())
-	s.setParts(nil, 0, s.parts)
+	s.setParts(nil)
 	s.updateObserver()
 }
 
@@ -98,15 +100,14 @@ func (s *source) Narrowed() {
 // adoptDefinitions gives the source one part for each of the keyspace's definitions. If replaced is set, the existing
 // parts describe keys that are gone, and all start again.
 func (s *source) adoptDefinitions(replaced bool) {
-	unused := map[string]*part{}
+	existing := map[string]*part{}
 	for _, p := range s.parts {
-		unused[p.index.encoded] = p
+		existing[p.index.encoded] = p
 	}
 	var parts []*part
 	for name, encoded := range s.ks.Definitions().All(keyspace.IndexDefinition) {
-		if p := unused[encoded]; p != nil && !replaced {
+		if p := existing[encoded]; p != nil && !replaced {
 			parts = append(parts, p)
-			delete(unused, encoded)
 			continue
 		}
 		x, err := s.node.acquireIndex(encoded)
@@ -117,15 +118,41 @@ func (s *source) adoptDefinitions(replaced bool) {
 		}
 		parts = append(parts, newPart(s, x))
 	}
-	s.setParts(parts, s.ks.Definitions().Digest(), slices.Collect(maps.Values(unused)))
+	s.setParts(parts)
 }
 
-func (s *source) setParts(parts []*part, digest uint64, dropped []*part) {
+// setParts replaces the parts. If the node serves the source, all pins must have been revoked.
+func (s *source) setParts(parts []*part) {
+	added, removed := without(parts, s.parts), without(s.parts, parts)
 	s.node.mu.Lock()
-	s.parts, s.digest, s.node.summary = parts, digest, nil
+	s.parts, s.digest, s.node.summary = parts, s.ks.Definitions().Digest(), nil
 	s.node.mu.Unlock()
-	for _, p := range dropped {
-		p.drop()
+	postEach(hidePart, removed)
+	if s.isServed() {
+		postEach(showPart, added)
+	}
+	retainParts(added)
+	releaseParts(removed)
+}
+
+// without returns the elements of parts that are not in others.
+func without(parts, others []*part) []*part {
+	isOther := make(map[*part]bool, len(others))
+	for _, p := range others {
+		isOther[p] = true
+	}
+	return slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return isOther[p] })
+}
+
+func retainParts(parts []*part) {
+	for _, p := range parts {
+		p.users++
+	}
+}
+
+func releaseParts(parts []*part) {
+	for _, p := range parts {
+		p.release()
 	}
 }
 
@@ -150,9 +177,12 @@ func (s *source) reindex(key string, version txn.Version) {
 	if s.ks.Covers(k.Slot) { // Otherwise a split or a key pattern has removed the key.
 		r = s.ks.PeekIncludingExpired(&k)
 	}
+	if r != 0 {
+		s.allowance.addDocuments(1, int64(s.ks.MemBytes(r)))
+	}
 	for _, p := range s.parts {
 		if p.index.def.Covers(k.Name) {
-			p.put(key, r, version)
+			p.update(key, r, version)
 		}
 	}
 }

@@ -129,15 +129,20 @@ func (s *Search) visit(shard int, f func(*source) error) error {
 	s.holdsShard = true
 	visited := h.TryVisit(func() { err = s.runOnShard(shard, f) })
 	if !visited {
-		s.caller.Detach()
-		var result error = reply.ErrInternal                // The shard's supervisor handles a panic.
-		h.Visit(func() { result = s.runOnShard(shard, f) }) // Unlike err, result moves to the heap.
-		err = result
+		err = s.callShard(shard, f)
 	}
 	s.holdsShard = false
 	if s.slices > slices {
 		s.endSlice()
 	}
+	return err
+}
+
+// callShard is like visit, but always leaves the event loop. The shard reports its memory afterwards.
+func (s *Search) callShard(shard int, f func(*source) error) error {
+	s.caller.Detach()
+	var err error = reply.ErrInternal // The shard's supervisor handles a panic.
+	s.node.opts.Shards.Get(shard).Visit(func() { err = s.runOnShard(shard, f) })
 	return err
 }
 

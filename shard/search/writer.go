@@ -15,6 +15,8 @@ type writer struct {
 	openedAt txn.Version // only the assertions read it
 	pending  changeSet   // the changes that the indexes lack
 	exposed  changeSet   // those that source.Expose has indexed, without their saved values
+	// earlierParts holds the parts that the source had before exposed changes replaced them, for an abort.
+	earlierParts []*part
 	// restartsSearches is set if the indexes cannot show the state before the changes.
 	restartsSearches bool
 }
@@ -27,6 +29,8 @@ type changeSet struct {
 	// wasEmpty is set if the database was empty when the definitions changed, so that all of its keys are the writer's.
 	wasEmpty bool
 }
+
+func (c *changeSet) needsNewParts() bool { return c.redefined || c.replaced }
 
 func (c *changeSet) setKey(key string, previous savedValue) {
 	if c.keys == nil {
@@ -144,32 +148,45 @@ func (s *source) Abort(id uint64) {
 		return
 	}
 	defer s.endWriter(id, w)
+	if w.exposed.needsNewParts() {
+		s.restartSearchesFor(w)
+		s.setParts(w.earlierParts)
+	}
 	if w.restartsSearches { // The indexes have exposed changes, or lack keys that a backfill has skipped.
-		w.exposed.add(&changeSet{keys: w.pending.keys})
-		s.publish(w, &w.exposed, s.node.Versions.Load())
+		w.exposed.add(&w.pending)
+		s.publish(w, &changeSet{keys: w.exposed.keys}, s.node.Versions.Load())
 	}
 }
 
 // Expose implements keyspace.IndexSource. No other search sees the changes, because those that are running start again,
 // and new ones wait for the writer.
 func (s *source) Expose() {
-	if w := s.writers[s.ks.Writer]; w != nil {
-		w.restartsSearches = true
-		w.exposed.add(&w.pending)
-		older := s.parts
-		s.publish(w, &w.pending, s.node.Versions.Load())
-		for _, p := range s.parts {
-			if !p.complete && !slices.Contains(older, p) {
-				p.uncommitted.Store(true)
-			}
-		}
+	w := s.writers[s.ks.Writer]
+	if w == nil {
+		return
 	}
+	if w.pending.needsNewParts() && !w.exposed.needsNewParts() {
+		w.earlierParts = s.parts
+		retainParts(w.earlierParts)
+	}
+	w.restartsSearches = true
+	w.exposed.add(&w.pending)
+	incomplete := s.incompleteParts()
+	s.publish(w, &w.pending, s.node.Versions.Load())
+	for _, p := range without(s.incompleteParts(), incomplete) {
+		p.uncommitted.Store(true)
+	}
+}
+
+func (s *source) incompleteParts() []*part {
+	return slices.DeleteFunc(slices.Clone(s.parts), func(p *part) bool { return p.complete })
 }
 
 // publish updates the indexes from the current state of everything in c, and clears the writer's pending changes.
 func (s *source) publish(w *writer, c *changeSet, version txn.Version) {
 	s.restartSearchesFor(w)
-	hasNewParts, wasEmpty := c.redefined || c.replaced, c.wasEmpty
+	s.allowance = allowance{work: commitWork}
+	hasNewParts, wasEmpty := c.needsNewParts(), c.wasEmpty
 	if hasNewParts {
 		s.adoptDefinitions(c.replaced)
 	}
@@ -194,14 +211,15 @@ func (s *source) endWriter(id uint64, w *writer) {
 	if w.isOpen() {
 		s.node.closeWriter(&w.registration)
 	}
-	if w.exposed.redefined || w.exposed.replaced {
+	if w.restartsSearches {
 		for _, p := range s.parts {
 			p.uncommitted.Store(false)
 		}
 	}
 	delete(s.writers, id)
 	w.pending.reset(s.node)
-	w.exposed, w.restartsSearches, s.spare = changeSet{}, false, w
+	releaseParts(w.earlierParts)
+	w.exposed, w.earlierParts, w.restartsSearches, s.spare = changeSet{}, nil, false, w
 	s.updateObserver()
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search"
 	"github.com/troupedb/troupe/shard/search/call"
@@ -31,6 +32,8 @@ const (
 	maxUnlockedTries = 3
 	// maxTries also counts the tries under that lock, which fail only if shards are moving.
 	maxTries = 8
+	// maxInlineQueryBytes limits the size of a command that an event loop parses, which takes up to a few milliseconds.
+	maxInlineQueryBytes = 32 << 10
 )
 
 // query is one run of a command that reads an index.
@@ -70,6 +73,10 @@ func runQueryWith(t *saga.Tx, parse call.Parser) {
 // run writes the reply, unless it returns an error.
 func (q *query) run() error {
 	t := q.t
+	if argbuf.Size(t.Args) > maxInlineQueryBytes {
+		t.Mode().RestartIfOnEventLoop()
+		t.Mode().RestartIfInterleaved()
+	}
 	if q.layout.IsLocal && !t.Nested && !t.Mode().Coordinated() {
 		if err := q.try(q.runInline); !isTransient(err) {
 			return err

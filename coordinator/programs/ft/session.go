@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/nodestep"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search"
@@ -67,6 +68,9 @@ func (s *session) begin(id string, request []byte, args [][]byte) ([]byte, error
 	}
 	if earlier := s.queries[id]; earlier != nil {
 		earlier.search.End()
+	}
+	if argbuf.Size(args) > maxInlineQueryBytes {
+		s.attempt.Detach()
 	}
 	target := search.Target{
 		Index: string(args[1]), Era: req.era, Locked: req.locked, Batched: req.batched,

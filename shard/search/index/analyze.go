@@ -65,17 +65,19 @@ type termState struct {
 const usualTerms = 16
 
 // Analyze extracts and tokenizes the fields of a document. The record retains nothing of doc. An error means
-// that the document cannot be indexed.
+// that the document cannot be indexed. If doc.Work is set, it must point to 0, and receives the work of both Analyze
+// and Index.Add.
 func Analyze(def *schema.Index, key string, doc document.Document) (*Record, error) {
 	a := analyzer{
 		Record: &Record{terms: make([]string, 0, usualTerms)}, def: def, stemmer: text.StemmerFor(doc.Language(def)),
 		indexes: make(map[string]termID, usualTerms), states: make([]termState, 0, usualTerms),
 	}
 	a.entry = entry{key: key, score: float32(doc.Score(def)), tokens: make([]token, 0, usualTerms), extras: &noExtras}
-	a.rare.expiry, doc.Work = doc.Expiry, new(int)
-	if doc.IsJSON() {
-		doc.Work = new(int) // All paths share one limit.
+	a.rare.expiry = doc.Expiry
+	if doc.Work == nil {
+		doc.Work = new(int) // All fields share one limit.
 	}
+	defer func() { *doc.Work += a.work() }()
 	var values document.Values
 	for i := range def.Fields {
 		if err := doc.Extract(&def.Fields[i], &values); err != nil {
@@ -96,6 +98,14 @@ func Analyze(def *schema.Index, key string, doc document.Document) (*Record, err
 		a.extras = new(a.rare)
 	}
 	return a.Record, nil
+}
+
+// work estimates the work of indexing the values that have been extracted, in the units of a work.Budget.
+func (a *analyzer) work() int {
+	const perDocument, perToken, perValue, textBytesPerUnit, vectorBytesPerUnit = 32, 4, 10, 8, 32
+	textBytes := len(a.key) + min(a.textBytes, MaxTextBytes) + len(a.rare.payload)
+	return perDocument + a.strings + perToken*len(a.tokens) + perValue*(len(a.terms)+len(a.numbers)) +
+		textBytes/textBytesPerUnit + a.vectors.blobBytes/vectorBytesPerUnit
 }
 
 func (a *analyzer) isTooLarge() bool {

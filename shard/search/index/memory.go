@@ -62,6 +62,9 @@ func (r *Record) MemBytes() int {
 	return bytes
 }
 
+// NewTermBytes is about how much MemBytes is too low if no other entry has any of the record's terms.
+func (r *Record) NewTermBytes() int { return len(r.terms) * termBytes }
+
 // countEntry adds an entry if sign is 1, and subtracts it if sign is -1.
 func (s *Size) countEntry(e *entry, sign int) {
 	s.Entries += sign
