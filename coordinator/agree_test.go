@@ -216,7 +216,7 @@ func (c *testClient) unwatch() {
 		c.onShard(c.node.Env.Topology.Load().Shard(slot.Of(w.Key)), func(e *engine.Engine) {
 			var k keyspace.Key
 			e.KS.Key(&k, w.DB, w.Key)
-			e.Unwatch(&k)
+			e.Unwatch(&k, uint64(w.Version))
 		})
 	}
 	c.watches = nil

@@ -21,7 +21,7 @@ type Peers interface {
 	// RemoveWaiter removes a local saga's waiter from a key's wait queue on another node. Unwatch releases a watch on
 	// another node's key.
 	RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool
-	Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool
+	Unwatch(to topology.MemberNumber, shard, db int, key []byte, version uint64) bool
 	// Suspected reports whether a node is suspected to be down, and Reachable whether there is a connection to it.
 	Suspected(to topology.MemberNumber) bool
 	Reachable(to topology.MemberNumber) bool

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
 )
@@ -86,8 +87,8 @@ func (p *fakePeers) RemoveWaiter(to topology.MemberNumber, shard, db int, key []
 	return p.record("remove waiter of %s in db %d for saga %d at shard %d of node %d", key, db, id, shard, to)
 }
 
-func (p *fakePeers) Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool {
-	return p.record("unwatch %s in db %d at shard %d of node %d", key, db, shard, to)
+func (p *fakePeers) Unwatch(to topology.MemberNumber, shard, db int, key []byte, version uint64) bool {
+	return p.record("unwatch %s@%d in db %d at shard %d of node %d", key, version, db, shard, to)
 }
 
 func (p *fakePeers) Suspected(topology.MemberNumber) bool {
@@ -353,14 +354,16 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 		}
 	})
 	p.drain()
-	f.sagas.Unwatch([]saga.Watch{{DB: 0, Key: []byte(name)}, {DB: 5, Key: []byte(remoteKey)}})
+	_, versions := reply.Parse(watch.Out.Buf)
+	first, _ := reply.Parse(versions)
+	f.sagas.Unwatch([]saga.Watch{{Key: []byte(name), Version: first.Int}, {DB: 5, Key: []byte(remoteKey), Version: 7}})
 	f.onShard(localShard, func(e *engine.Engine) {
 		if e.WatchedKeyCount() != 0 {
 			t.Errorf("%d keys are still watched", e.WatchedKeyCount())
 		}
 	})
 	if messages, want := p.drain(),
-		fmt.Sprintf("unwatch %s in db 5 at shard 1 of node 2", remoteKey); !slices.Equal(messages, []string{want}) {
+		fmt.Sprintf("unwatch %s@7 in db 5 at shard 1 of node 2", remoteKey); !slices.Equal(messages, []string{want}) {
 		t.Errorf("sent %q, want %q", messages, want)
 	}
 	p.partitioned = true

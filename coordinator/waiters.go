@@ -70,8 +70,8 @@ func (cs *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 // Unwatch releases the given watches on their shards.
 func (cs *Coordinators) Unwatch(watches []saga.Watch) {
 	for _, w := range watches {
-		cs.onKeyShard(w.Key, shard.Unwatch{DB: w.DB, Key: w.Key},
-			func(to topology.MemberNumber, shard int) { cs.peers.Unwatch(to, shard, w.DB, w.Key) })
+		cs.onKeyShard(w.Key, shard.Unwatch{DB: w.DB, Key: w.Key, Version: uint64(w.Version)},
+			func(to topology.MemberNumber, shard int) { cs.peers.Unwatch(to, shard, w.DB, w.Key, uint64(w.Version)) })
 	}
 }
 

@@ -77,13 +77,14 @@ func (m RemoveSagaWaiter) apply(e *engine.Engine) {
 
 // Unwatch removes one watcher from a key.
 type Unwatch struct {
-	DB  int
-	Key []byte
+	DB      int
+	Key     []byte
+	Version uint64 // the result of engine.Engine.Watch
 }
 
 func (m Unwatch) apply(e *engine.Engine) {
 	if k, open := resolveKey(e, m.DB, m.Key); open {
-		e.Unwatch(&k)
+		e.Unwatch(&k, m.Version)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestHostileFrames(t *testing.T) {
 		Kind: txn.Commit, Home: txn.ShardEpoch{Shard: 2, Epoch: 5}, Txn: txn.ID{Home: 2, Epoch: 5, Seq: 1},
 		Shards: shards,
 	}
-	removal := keyRemoval{shard: 0, saga: 5, key: []byte(keyInShard(0, 1))}
+	removal := keyRemoval{shard: 0, id: 5, key: []byte(keyInShard(0, 1))}
 	request := func(r *wire.Request) []byte { return append([]byte{0}, wire.AppendRequest(nil, r)...) }
 	frames := [][]byte{
 		encode(kindRequest, 1, request(get)), encode(kindRequest, 2, request(set)),
@@ -103,7 +103,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		return run(engine.Work{Locks: []engine.Lock{l}})
 	}
 	waiter := &engine.Waiter{Saga: 7}
-	misrouted := keyRemoval{shard: 0, saga: 5, key: remoteKey}
+	misrouted := keyRemoval{shard: 0, id: 5, key: remoteKey}
 	for name, c := range map[string]struct {
 		in   []byte
 		good bool

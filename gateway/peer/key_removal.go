@@ -13,14 +13,14 @@ import (
 // keyRemoval asks a shard to remove a blocked saga or a watch from a key.
 type keyRemoval struct {
 	shard, db int
-	saga      engine.SagaID // set when removing a waiter
+	id        uint64 // the saga of a waiter, or the version of a watch
 	key       []byte
 }
 
 func (r *keyRemoval) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.shard))
 	dst = append(dst, byte(r.db))
-	dst = binary.AppendUvarint(dst, uint64(r.saga))
+	dst = binary.AppendUvarint(dst, r.id)
 	return append(dst, r.key...)
 }
 
@@ -31,19 +31,19 @@ func parseKeyRemoval(b []byte) (*keyRemoval, error) {
 		return nil, errFrame
 	}
 	db := int(b[0])
-	saga, b, ok := readUvarint(b[1:], true)
+	id, b, ok := readUvarint(b[1:], true)
 	if !ok {
 		return nil, errFrame
 	}
-	return &keyRemoval{int(index), db, engine.SagaID(saga), append([]byte(nil), b...)}, nil
+	return &keyRemoval{int(index), db, id, append([]byte(nil), b...)}, nil
 }
 
 // message returns the message for the shard that a frame of kind k asks for.
 func (r *keyRemoval) message(k frameKind) shard.Message {
 	if k == kindRemoveWaiter {
-		return shard.RemoveSagaWaiter{DB: r.db, Key: r.key, Saga: r.saga}
+		return shard.RemoveSagaWaiter{DB: r.db, Key: r.key, Saga: engine.SagaID(r.id)}
 	}
-	return shard.Unwatch{DB: r.db, Key: r.key}
+	return shard.Unwatch{DB: r.db, Key: r.key, Version: r.id}
 }
 
 // SendRequest implements coordinator.Peers.
@@ -66,13 +66,13 @@ const sagaNodeBits = 10
 
 // RemoveWaiter implements coordinator.Peers.
 func (n *Network) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
-	removal := keyRemoval{shard, db, id, key}
+	removal := keyRemoval{shard, db, uint64(id), key}
 	return n.send(to, uint64(id)>>sagaNodeBits, kindRemoveWaiter, removal.append(nil))
 }
 
 // Unwatch implements coordinator.Peers.
-func (n *Network) Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool {
-	removal := keyRemoval{shard: shard, db: db, key: key}
+func (n *Network) Unwatch(to topology.MemberNumber, shard, db int, key []byte, version uint64) bool {
+	removal := keyRemoval{shard, db, version, key}
 	return n.send(to, 0, kindUnwatch, removal.append(nil))
 }
 

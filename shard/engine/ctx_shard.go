@@ -12,8 +12,8 @@ import (
 // Watch adds a watcher to the key and returns the version to pass to Unchanged.
 func (c *Ctx) Watch() (version uint64) { return c.engine.Watch(&c.Key) }
 
-// Unwatch removes one watcher from the key.
-func (c *Ctx) Unwatch() { c.engine.Unwatch(&c.Key) }
+// Unwatch removes the watcher for which Watch has returned version.
+func (c *Ctx) Unwatch(version uint64) { c.engine.Unwatch(&c.Key, version) }
 
 // Unchanged reports whether the key is unchanged since Watch returned version.
 func (c *Ctx) Unchanged(version uint64) bool { return c.engine.Unchanged(&c.Key, version) }

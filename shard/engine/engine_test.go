@@ -58,7 +58,7 @@ func TestWatch(t *testing.T) {
 		if got := h.Do("~unchanged k " + version); got != want {
 			t.Errorf("%s: %s, want %s", c.name, got, want)
 		}
-		h.Do("~unwatch k")
+		h.Do("~unwatch k " + version)
 		if n := h.Engine.WatchedKeyCount(); n != 0 {
 			t.Errorf("%s: %d keys are still watched", c.name, n)
 		}
@@ -72,10 +72,22 @@ func TestWatchersAreIndependent(t *testing.T) {
 	second := h.Do("~watch k")[1:]
 	h.Expect("~unchanged k "+first, ":0")
 	h.Expect("~unchanged k "+second, ":1")
-	h.Do("~unwatch k")
+	h.Do("~unwatch k " + first)
 	h.Expect("~unchanged k "+second, ":1")
 	h.Do("SET k w")
 	h.Expect("~unchanged k "+second, ":0")
+}
+
+// The release of a watch goes to the current primary, and can arrive after the client's next WATCH.
+func TestUnwatchFromEarlierEpochIsIgnored(t *testing.T) {
+	h := newHarness(t)
+	h.Engine.Open(1)
+	earlier := h.Do("~watch k")[1:]
+	h.Engine.Close()
+	h.Engine.Open(2)
+	current := h.Do("~watch k")[1:]
+	h.Do("~unwatch k " + earlier)
+	h.Expect("~unchanged k "+current, ":1")
 }
 
 // A WATCH issued before the shard's process died must fail, even if another client is now watching the key.

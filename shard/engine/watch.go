@@ -12,6 +12,7 @@ type watchTable struct {
 
 type watchEntry struct {
 	watchers int
+	created  uint64 // the last version that was issued before the entry existed
 	changed  uint64 // version of the last change since the entry was created
 }
 
@@ -30,20 +31,22 @@ func (t *watchTable) add(ks *keyspace.Keyspace, k *keyspace.Key) (version uint64
 		}
 		// A client that started watching before this entry existed, possibly while the shard was on another node, may
 		// have missed changes. Starting at the current version makes the key count as changed for that client.
-		entry = &watchEntry{changed: t.version}
+		entry = &watchEntry{created: t.version, changed: t.version}
 		t.entries[id] = entry
 	}
 	entry.watchers++
 	t.version++
 	if ks.Journaling() {
-		ks.AddUndo(func() { t.remove(id) })
+		added := t.version
+		ks.AddUndo(func() { t.remove(id, added) })
 	}
 	return t.version
 }
 
-// remove removes one watcher from a key.
-func (t *watchTable) remove(id keyID) {
-	if entry := t.entries[id]; entry != nil {
+// remove removes the watcher for which add has returned version. It ignores one from before a failover or a move,
+// because the entry counts only later watchers, whose transactions would fail without it.
+func (t *watchTable) remove(id keyID, version uint64) {
+	if entry := t.entries[id]; entry != nil && version > entry.created {
 		if entry.watchers--; entry.watchers == 0 {
 			delete(t.entries, id)
 		}
@@ -96,8 +99,10 @@ func (e *Engine) Unchanged(k *keyspace.Key, version uint64) bool {
 	return e.watches.unchanged(e.KS, k, version)
 }
 
-// Unwatch removes one watcher from a key.
-func (e *Engine) Unwatch(k *keyspace.Key) { e.watches.remove(keyID{k.DB, string(k.Name)}) }
+// Unwatch removes the watcher for which Watch has returned version.
+func (e *Engine) Unwatch(k *keyspace.Key, version uint64) {
+	e.watches.remove(keyID{k.DB, string(k.Name)}, version)
+}
 
 // WatchedKeyCount returns the number of watched keys.
 func (e *Engine) WatchedKeyCount() int { return e.watches.len() }

@@ -118,17 +118,21 @@ func notifyStored(c *engine.Ctx, key keyspace.Key, event string) {
 }
 
 // ~watch replies with the key's version. ~unchanged <key> <version> replies with 1 if the key still has that version,
-// and with 0 otherwise. ~unwatch writes no reply.
+// and with 0 otherwise. ~unwatch <key> <version> writes no reply.
 var (
 	stepWatchSpec     = keyStep(311, "~watch", 2, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
-	stepUnwatchSpec   = keyStep(310, "~unwatch", 2, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
+	stepUnwatchSpec   = keyStep(310, "~unwatch", 3, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
 	stepUnchangedSpec = keyStep(309, "~unchanged", 3, command.ReadOnly|command.Fast|command.Nondeterministic,
 		command.RO)
 )
 
 func stepWatch(c *engine.Ctx) { c.Out.Int(int64(c.Watch())) }
 
-func stepUnwatch(c *engine.Ctx) { c.Unwatch() }
+func stepUnwatch(c *engine.Ctx) {
+	if version, ok := c.Int(2); ok {
+		c.Unwatch(uint64(version))
+	}
+}
 
 func stepUnchanged(c *engine.Ctx) {
 	if version, ok := c.Int(2); ok {
