@@ -21,6 +21,8 @@ func TestIndexesAreVisible(t *testing.T) {
 	metrics := consolePage(t, node, "/metrics")
 	for _, tc := range []struct{ text, pattern string }{
 		{statusOf(t, node), `\na:b%2C%FF +2 +[1-9].*B +1 +ready\n`},
+		{statusOf(t, node, "--json"), `"indexes": \[\s+{\s+"name": "a:b%2C%FF",\s+"documents": 2,\s+` +
+			`"bytes": [1-9]\d*,\s+"failures": 1,\s+"progress": 1\s`},
 		{c.Info("troupe_index0"), `^name=a:b%2C%FF,documents=2,bytes=[1-9]\d*,failures=1,percent_indexed=100$`},
 		{metrics, `\ntroupe_index_documents{index="a:b%2C%FF"} 2\n`},
 		{metrics, `\ntroupe_index_memory_bytes{.*} [1-9]`},

@@ -3,7 +3,6 @@ package clustercmd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -67,7 +66,7 @@ func statusCommand(node *cli.NodeClient) *cobra.Command {
 			}
 			show := view.show
 			if asJSON {
-				show = showJSON
+				show = view.showJSON
 			}
 			if watch {
 				return watchStatus(c.Context(), node, out, show)
@@ -97,12 +96,6 @@ func statusCommand(node *cli.NodeClient) *cobra.Command {
 		cmd.MarkFlagsMutuallyExclusive("wait", other)
 	}
 	return cmd
-}
-
-func showJSON(w io.Writer, st *control.ClusterStatus, _ time.Time) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	return e.Encode(st)
 }
 
 func rebalanceCommand(node *cli.NodeClient) *cobra.Command {

@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -39,6 +40,22 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 		nodes, err = fetchStats(v.node, now)
 	}
 	return v.render(w, st, nodes, err, now)
+}
+
+// showJSON writes the status and the search indexes as JSON.
+func (v *statusView) showJSON(w io.Writer, st *control.ClusterStatus, now time.Time) error {
+	nodes, err := fetchStats(v.node, now)
+	status := struct {
+		*control.ClusterStatus
+		Indexes      []stats.Index `json:"indexes,omitempty"`
+		IndexesError string        `json:"indexes_error,omitempty"`
+	}{ClusterStatus: st, Indexes: stats.SumIndexes(nodes)}
+	if err != nil {
+		status.IndexesError = err.Error()
+	}
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	return e.Encode(status)
 }
 
 // render is like show, but takes the nodes' stats, or the reason why there are none.
