@@ -69,6 +69,26 @@ func TestImportOfModules(t *testing.T) {
 	}
 }
 
+// TestImportOfSeriesNamedLikeOptions checks the time series that TS.RANGE cannot read in Redis.
+func TestImportOfSeriesNamedLikeOptions(t *testing.T) {
+	t.Parallel()
+	source := loadRecording(t, "series_names_source.txt", func(addr string) {
+		writeModules(t, addr, "TS.CREATE latest|TS.CREATE count|TS.CREATERULE count latest AGGREGATION sum 10")
+		for _, key := range strings.Fields("count Align aggregation filter_by_ts filter_by_value") {
+			writeModules(t, addr, "TS.ADD "+key+" 1 1")
+		}
+	}, func(string) {})
+	node := startNode(t).Addr
+	troupeImport(t, node, 0, "", "redis://"+source.listen(""), "--yes")
+	troupeImport(t, node, 0, "are equal", "check")
+	troupeImport(t, node, 0, "", "stop", "--yes")
+
+	troupeImport(t, node, 0, "", "redis://"+source.listen("TS.ADD count 2 777"), "--yes")
+	awaitReply(t, node, "777", "TS.GET", "count")
+	troupeImport(t, node, 1, `"count"`, "check")
+	troupeImport(t, node, 0, "", "stop", "--yes")
+}
+
 // A recording stands in for a server whose data no longer changes, so that each request always has the same reply. No
 // package has the modules, so most machines cannot run that server.
 type recording struct {

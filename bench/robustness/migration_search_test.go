@@ -18,7 +18,7 @@ import (
 
 // searchIndexes creates indexes with every option that FT.INFO shows.
 const searchIndexes = "FT.CREATE plain SCHEMA t TEXT|FT.CREATE dropped SCHEMA n NUMERIC|" +
-	"FT.CREATE deleted PREFIX 1 old: SCHEMA n NUMERIC|" +
+	"FT.CREATE deleted PREFIX 1 old: SCHEMA n NUMERIC|FT.CREATE unindexed SCHEMA n NUMERIC NOINDEX|" +
 	"FT.CREATE options PREFIX 2 doc: x LANGUAGE german LANGUAGE_FIELD l SCORE 0.5 SCORE_FIELD s PAYLOAD_FIELD p " +
 	"MAXTEXTFIELDS NOOFFSETS NOFREQS STOPWORDS 2 a b SCHEMA t AS text TEXT WEIGHT 2.5 NOSTEM WITHSUFFIXTRIE " +
 	"INDEXEMPTY INDEXMISSING SORTABLE UNF c TAG SEPARATOR / CASESENSITIVE n NUMERIC SORTABLE NOINDEX g GEO " +
@@ -80,12 +80,53 @@ func TestImportOfIndexes(t *testing.T) {
 
 	troupeImport(t, node, 0, "", "redis://"+source.listen("_FT._CREATEIFNX later SCHEMA other TAG"), "--yes")
 	awaitReply(t, node, "other", "FT.INFO", "later")
-	troupeImport(t, node, 1, "the search indexes differ", "check")
+	troupeImport(t, node, 1, `the search index "later" covers other keys or fields`, "check")
 	troupeImport(t, node, 0, "", "stop", "--yes")
 
 	troupeImport(t, node, 0, "Create them again with FT.CREATE", source.saveSnapshot(), "--yes")
 	expectReply(t, node, "hello", "HGET", "doc:1", "t")
 	expectReply(t, node, "*0", "FT._LIST")
+}
+
+// TestImportOfUnusualIndexes covers what FT.INFO and the replication stream do not show exactly.
+func TestImportOfUnusualIndexes(t *testing.T) {
+	t.Parallel()
+	source := loadRecording(t, "search_unusual_source.txt", func(addr string) {
+		writeModules(t, addr, "CONFIG SET search-default-dialect 2|HSET old n 1|"+
+			"FT.CREATE partial SKIPINITIALSCAN SCHEMA n NUMERIC|FT.CREATE deleted SKIPINITIALSCAN SCHEMA n NUMERIC")
+		mustDoAt(t, addr, "FT.CREATE", "line\nbreak", "SCHEMA", "c", "TAG", "SEPARATOR", "\n")
+		mustDoAt(t, addr, "FT.CREATE", `app\news`, "SCHEMA", "c", "TAG", "SEPARATOR", `\`)
+		mustDoAt(t, addr, "FT.CREATE", "ambiguous", "PREFIX", "1", "a\nb", "SCHEMA", "c", "TAG")
+	}, func(addr string) {
+		writeModules(t, addr, "HSET new n 2|FT.DROPINDEX deleted DD|FT.CREATE shapes SCHEMA s GEOSHAPE|"+
+			"FT.CREATE phonetic SCHEMA t TEXT PHONETIC dm:en")
+		mustDoAt(t, addr, "FT.CREATE", "exact", "PREFIX", "1", "a\nb", "SCHEMA", "c", "TAG")
+		mustDoAt(t, addr, "HSET", "tags", "c", "x\ny")
+	})
+	node := target.Start(t, target.Options{}).Addr // The node logs warnings.
+	addr := source.listen("_FT._CREATEIFNX aliased SCHEMA c TAG|_FT._DROPINDEXIFX alias _FORCEKEEPDOCS|" +
+		"_FT._CREATEIFNX phonetic SCHEMA t TEXT WITHSUFFIXTRIE")
+	troupeImport(t, node, 0, `search-default-dialect is "2"`, "redis://"+addr, "--yes")
+	awaitReply(t, node, "WITHSUFFIXTRIE", "FT.INFO", "phonetic")
+	troupeImport(t, node, 0, "are equal", "check")
+	troupeImport(t, node, 0, "", "stop", "--yes")
+
+	troupeImport(t, node, 0, "refuses DD", "redis://"+source.listen(""), "--yes")
+	out := strings.Join(strings.Fields(troupeImport(t, node, 0, "are equal", "check")), " ")
+	for text, want := range map[string]int{
+		`"shapes" is not`: 1, `"ambiguous" is not`: 1, "is not imported": 2, "refuses DD": 1, "default-dialect": 1,
+	} {
+		if strings.Count(out, text) != want {
+			t.Errorf("want %q %d times in: %s", text, want, out)
+		}
+	}
+	troupeImport(t, node, 0, "", "stop", "--yes")
+	awaitReply(t, node, "tags", "FT.SEARCH", "line\nbreak", "@c:{y}")
+	expectReply(t, node, "OK", "FT.DROPINDEX", `app\news`)
+	expectReply(t, node, "OK", "FT.DROPINDEX", "exact", "DD")
+	expectReply(t, node, "DD is not supported", "FT.DROPINDEX", "partial", "DD")
+	expectReply(t, node, "1", "EXISTS", "old")
+	expectReply(t, node, "0", "EXISTS", "new")
 }
 
 // saveSnapshot writes the recorded snapshot to a file, and returns its path.
@@ -115,6 +156,20 @@ func TestMigrationOfIndexes(t *testing.T) {
 			expectEntries(t, rule, readIndexes(t, node), readIndexes(t, server))
 		}
 		troupeImport(t, node, 0, "Switched", "switch")
+	}
+}
+
+// TestFollowerKeepsOlderKeys checks that SKIPINITIALSCAN still prevents DD after an import from Troupe.
+func TestFollowerKeepsOlderKeys(t *testing.T) {
+	t.Parallel()
+	follower, node := startNode(t).Addr, startNode(t).Addr
+	writeModules(t, node, "FT.CREATE before SKIPINITIALSCAN SCHEMA n NUMERIC|FT.CREATE plain SCHEMA n NUMERIC")
+	replicate(t, follower, node)
+	writeModules(t, node, "FT.CREATE during SKIPINITIALSCAN SCHEMA n NUMERIC")
+	awaitReply(t, follower, "during", "FT._LIST")
+	mustDoAt(t, follower, "REPLICAOF", "NO", "ONE")
+	for name, want := range map[string]string{"before": "SKIPINITIALSCAN", "during": "SKIPINITIALSCAN", "plain": "OK"} {
+		expectReply(t, follower, want, "FT.DROPINDEX", name, "DD")
 	}
 }
 

@@ -32,8 +32,9 @@ const (
 	// Redis OM for Node.js requires this spelling.
 	errDropUnknownIndex reply.Error = "Unknown Index name"
 	errDropArgument     reply.Error = "Unknown argument"
-	errDropOlderKeys    reply.Error = "ERR DD is not supported for an index with SKIPINITIALSCAN, " +
-		"because it would also delete the keys that are older than the index"
+	errDropOlderKeys    reply.Error = "ERR DD is not supported for an index that was imported or has " +
+		"SKIPINITIALSCAN, because it could delete keys that are older than the index. To delete those too, " +
+		"drop the index without DD, create it again without that option, and retry"
 )
 
 func dropIndex(t *saga.Tx) error {

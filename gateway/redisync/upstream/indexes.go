@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/definitions"
@@ -34,30 +31,12 @@ func (set indexSet) addTable(table *keyspace.Definitions) error {
 	return err
 }
 
-// addMaster adds the indexes of a master. It returns a sentence about each one that it leaves out.
-func (set indexSet) addMaster(conn *checkConn) (skipped []string, _ error) {
-	list, err := conn.doOne(request{"FT._LIST"})
-	switch {
-	case isRefusal(err) && strings.Contains(err.Error(), "unknown command"):
-		return nil, nil
-	case isRefusal(err):
-		return []string{"Search indexes are not imported, because the source refuses FT._LIST."}, nil
-	case err != nil:
-		return nil, err
-	}
-	for _, name := range list.Elems {
-		info, err := conn.do(request{"FT.INFO", string(name.Text)})
-		if err != nil {
-			return nil, err
-		}
-		def, err := parseIndexInfo(info[0])
-		if err == nil {
-			set[def.Name] = def
-		} else if len(skipped) < maxExamples {
-			skipped = append(skipped, fmt.Sprintf("The search index %.80q is not imported (%.200s).", name.Text, err))
-		}
-	}
-	return skipped, nil
+// readIndexes asks a master for its indexes.
+func (s *stagedData) readIndexes(conn *checkConn) error {
+	source := newSourceIndexes()
+	err := source.addMaster(conn)
+	s.indexes, s.indexWarnings = source.indexes, source.warnings(source.indexes)
+	return err
 }
 
 // stageIndexes reads the indexes of a master whose snapshot has data of the search module.
@@ -73,8 +52,7 @@ func (l *masterLink) stageIndexes() error {
 	if err != nil {
 		return err
 	}
-	l.staged.skipped, err = l.staged.indexes.addMaster(conn)
-	return err
+	return l.staged.readIndexes(conn)
 }
 
 // indexes returns the cluster's indexes.
@@ -130,24 +108,30 @@ func indexChangeOf(name []byte) indexChange {
 // replicates that separately.
 func (c indexChange) keepsKeys() bool { return c == createsIndex || c == dropsIndex }
 
-// edit applies a command that has succeeded on a master.
-func (set indexSet) edit(args [][]byte) error {
+// edit applies a command that has succeeded on a master, and reports whether its effect is known. It is not if the
+// command drops an unknown name, which may be an alias, or creates an index with an unsupported option.
+func (set indexSet) edit(args [][]byte, isFromTroupe bool) bool {
 	change := indexChangeOf(args[0])
-	switch {
-	case change == dropsAllIndexes:
+	if change == dropsAllIndexes {
 		clear(set)
-	case len(args) < 2:
-		return errors.New("it names no index")
-	case change == dropsIndex:
-		delete(set, string(args[1]))
-	default:
-		def, err := schema.Parse(args[1:])
-		if err != nil {
-			return err
-		}
-		set[def.Name] = def
+		return true
 	}
-	return nil
+	name := string(args[1])
+	_, exists := set[name]
+	if change == createsIndex && exists && isFromTroupe { // Its snapshot has the exact definition.
+		return true
+	}
+	delete(set, name)
+	if change == dropsIndex {
+		return exists || isFromTroupe
+	}
+	def, err := schema.Parse(args[1:])
+	if err != nil {
+		return false
+	}
+	def.HasSkipInitialScan = def.HasSkipInitialScan || isFromTroupe // See propagate.IndexChanges.
+	set[name] = def
+	return true
 }
 
 // applyIndexChanges applies commands, given in RESP, to the cluster's indexes.
@@ -161,54 +145,71 @@ func (l *masterLink) applyIndexChanges(commands []byte) error {
 	if err != nil {
 		return err
 	}
+	var unknown []string
 	var parser resp.Parser
 	limits := resp.DefaultLimits()
 	for len(commands) > 0 {
 		args, n, _ := parser.Next(commands, &limits) // The batchReader has parsed them before.
-		if err := set.edit(args); err != nil {
-			return fatalError{fmt.Errorf("%s failed on this cluster: %w; %s",
-				describeCommand(commands, 0), err, unsupportedAdvice)}
+		if len(args) < 2 && indexChangeOf(args[0]).keepsKeys() {
+			return fatalError{fmt.Errorf("the source sent %.40q without the name of an index", args[0])}
+		}
+		isKnown := set.edit(args, l.isTroupe)
+		if !isKnown {
+			unknown = append(unknown, string(args[1]))
 		}
 		commands = commands[n:]
+	}
+	if len(unknown) > 0 {
+		warnings, err := l.refreshIndexes(set, unknown)
+		if err != nil { // The keys are unaffected, so the import continues.
+			warnings = []string{fmt.Sprintf("A change to the search index %.80q may be missing (%.200s). "+
+				"Run `troupe import check`.", unknown[0], err)}
+		}
+		l.job.updateIndexWarnings(nil, warnings)
 	}
 	return l.job.setIndexes(set)
 }
 
-// sourceIndexes returns the indexes of all masters, once the cluster has caught up with them. skipped is as for
-// indexSet.addMaster.
-func (c *checker) sourceIndexes() (set indexSet, skipped []string, _ error) {
-	set = indexSet{}
+// readIndexes returns the indexes of all masters, once the cluster has caught up with them.
+func (c *checker) readIndexes() (*sourceIndexes, error) {
+	all := newSourceIndexes()
 	for i, source := range c.sources {
-		more, err := set.addMaster(source)
-		if err == nil {
-			_, _, err = c.read(i, nil)
+		if err := all.addMaster(source); err != nil {
+			return nil, err
 		}
-		if err != nil {
-			return nil, nil, err
+		if _, _, err := c.read(i, nil); err != nil {
+			return nil, err
 		}
-		skipped = append(skipped, more...)
 	}
-	return set, skipped, nil
+	return all, nil
 }
 
 // compareIndexes compares the cluster's indexes with those that can be imported from the source. It tries again after a
 // difference, because FT.INFO cannot be read at a known offset in a Redis Cluster.
 func (c *checker) compareIndexes() error {
+	var differences []string
 	for range exactAttempts {
-		source, skipped, err := c.sourceIndexes()
+		outdated := c.job.currentStatus().IndexWarnings
+		source, err := c.readIndexes()
 		if err != nil {
 			return err
 		}
 		local, err := c.job.indexes()
-		if len(skipped) > 0 { // The stream may have created an index that the source does not describe.
-			maps.DeleteFunc(local, func(name string, _ *schema.Index) bool { return source[name] == nil })
+		if err != nil {
+			return err
 		}
-		c.result.Skipped = joinDistinct(skipped)
-		if err != nil || maps.EqualFunc(source, local, sameIndex) {
+		c.job.updateIndexWarnings(outdated, source.warnings(local))
+		differences = source.differences(local)
+		if len(differences) == 0 {
+			return nil
+		}
+	}
+	for _, difference := range differences {
+		if err := c.recordDifference(difference); err != nil {
 			return err
 		}
 	}
-	return c.recordDifference(diffIndexes)
+	return nil
 }
 
 // sameIndex compares the keys and the fields that two indexes cover. FT.INFO does not report all other options.
@@ -219,9 +220,4 @@ func sameIndex(a, b *schema.Index) bool {
 	}
 	return a.OnJSON == b.OnJSON && slices.Equal(a.Prefixes, b.Prefixes) &&
 		slices.EqualFunc(a.Fields, b.Fields, sameField)
-}
-
-// joinDistinct joins sentences, which several masters may have contributed.
-func joinDistinct(sentences []string) string {
-	return strings.Join(slices.Compact(slices.Sorted(slices.Values(sentences))), " ")
 }

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,16 +28,44 @@ var (
 // fieldFlags lists the options of a field that have no value, in an order that FT.CREATE accepts.
 var fieldFlags = strings.Fields("NOSTEM CASESENSITIVE WITHSUFFIXTRIE INDEXEMPTY INDEXMISSING SORTABLE UNF NOINDEX")
 
+// The search module escapes the line breaks in a simple string, but not the backslashes, so the result is ambiguous.
+var (
+	escapeLineBreaks   = strings.NewReplacer("\r", `\r`, "\n", `\n`).Replace
+	unescapeLineBreaks = strings.NewReplacer(`\r`, "\r", `\n`, "\n").Replace
+)
+
+// checkUnambiguous fails if a part of a reply to FT.INFO may have an escaped line break. A separator is never
+// ambiguous, because it has only one byte.
+func checkUnambiguous(values ...client.Value) error {
+	for i, v := range values {
+		text, isSeparator := string(v.Text), i > firstFieldOption && string(values[i-1].Text) == "SEPARATOR"
+		if v.Kind != client.Bulk && !isSeparator && unescapeLineBreaks(text) != text {
+			return fmt.Errorf("FT.INFO does not show whether %#.80q has a line break or a backslash", text)
+		}
+		if err := checkUnambiguous(v.Elems...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// firstFieldOption is the position of the first option in the description of a field.
+const firstFieldOption = 6
+
 // createArgs holds arguments of FT.CREATE.
 type createArgs [][]byte
 
-// parseIndexInfo returns the index that a reply to FT.INFO describes in RESP2.
-func parseIndexInfo(v client.Value) (*schema.Index, error) {
+// parseIndexInfo returns the index that a reply to FT.INFO describes in RESP2. It assumes SKIPINITIALSCAN, which the
+// reply does not show, so that FT.DROPINDEX cannot delete keys that the source's index lacks.
+func parseIndexInfo(name string, v client.Value) (*schema.Index, error) {
 	if v.Kind == client.Error {
 		return nil, reply.Error(v.Text)
 	}
 	info := replyFields(v)
-	args := createArgs{info["index_name"].Text}
+	if err := checkUnambiguous(info["index_definition"], info["attributes"]); err != nil {
+		return nil, err
+	}
+	args := createArgs{[]byte(name), []byte("SKIPINITIALSCAN")}
 	args.addOption("SCORE", []byte("0")) // The reply omits this default score, and any other overrides it.
 	args.addRenamed(info["index_definition"].Elems, definitionKeywords)
 	args.addList("PREFIX", replyFields(info["index_definition"])["prefixes"])
@@ -62,15 +91,14 @@ func (a *createArgs) addField(v client.Value) {
 	field := replyFields(v)
 	*a = append(*a, field["identifier"].Text, []byte("AS"), field["attribute"].Text, field["type"].Text)
 	a.addOption("WEIGHT", field["WEIGHT"].Text)
-	a.addOption("SEPARATOR", field["SEPARATOR"].Text)
+	a.addOption("SEPARATOR", []byte(unescapeLineBreaks(string(field["SEPARATOR"].Text))))
 	if algorithm, ok := field["algorithm"]; ok {
 		var parameters createArgs
 		parameters.addRenamed(v.Elems, vectorKeywords)
 		a.addOption(string(algorithm.Text), []byte(strconv.Itoa(len(parameters))))
 		*a = append(*a, parameters...)
 	}
-	const firstOption = 6
-	options := v.Elems[min(firstOption, len(v.Elems)):]
+	options := v.Elems[min(firstFieldOption, len(v.Elems)):]
 	for _, flag := range fieldFlags {
 		if slices.ContainsFunc(options, func(v client.Value) bool { return string(v.Text) == flag }) {
 			*a = append(*a, []byte(flag))

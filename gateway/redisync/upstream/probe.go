@@ -34,7 +34,6 @@ const (
 	diffFieldExpiry = "has a field with a different expiry"
 	diffUnlisted    = "is a vector set, which can be compared only with Redis 8.4 or later"
 	diffLibraries   = "the function libraries differ"
-	diffIndexes     = "the search indexes differ"
 )
 
 // The differences that an import cannot avoid. A check reports them as warnings, which do not prevent a switch.
@@ -67,6 +66,7 @@ const (
 	probeLastSample // of a destination with a retention, which is in length
 	probeSamples
 	probeOpenBucket // the sample that a rule will add to its destination next
+	probeOnlyLast   // replaces the other probes of samples; see rangeKeywords
 	probeLibraries
 )
 
@@ -131,7 +131,7 @@ func (p probe) sourceRequests(relativeTTL bool) []request {
 			{"ARSCAN", k, cmp.Or(p.cursor, "0"), cmp.Or(p.lastID, maxArrayIndex), "LIMIT", count}}
 	case probeVectorSet, probeVectors:
 		return p.vectorRequests()
-	case probeSeries, probeLastSample, probeSamples, probeOpenBucket:
+	case probeSeries, probeLastSample, probeSamples, probeOpenBucket, probeOnlyLast:
 		return []request{p.seriesRequest()}
 	case probeSize:
 		return []request{{"MEMORY", "USAGE", k}}
@@ -259,6 +259,8 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 		return sameSeries(sourceReply[0], localReply[0])
 	case probeLastSample, probeSamples, probeOpenBucket:
 		return slices.EqualFunc(sourceReply[0].Elems, localReply[0].Elems, sameSample)
+	case probeOnlyLast:
+		return sameSample(sourceReply[0], localReply[0])
 	case probeVectors:
 		return slices.EqualFunc(sourceReply, localReply, sameVectorOrAttributes)
 	case probePending: // Redis replicates neither the time nor the count of a repeated delivery

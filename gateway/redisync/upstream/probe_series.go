@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/gateway/resp/client"
 )
@@ -19,6 +20,9 @@ const (
 	sampleTolerance = 1e-14
 )
 
+// rangeKeywords lists the keys whose samples TS.RANGE cannot read, because Redis takes them for its options.
+var rangeKeywords = []string{"AGGREGATION", "ALIGN", "COUNT", "FILTER_BY_TS", "FILTER_BY_VALUE", "LATEST"}
+
 // seriesRequest returns the command for a probe of a time series.
 func (p probe) seriesRequest() request {
 	switch p.kind {
@@ -26,6 +30,8 @@ func (p probe) seriesRequest() request {
 		return request{"TS.RANGE", p.key, itoa(p.offset), "+", "COUNT", itoa(pageSamples)}
 	case probeLastSample:
 		return request{"TS.REVRANGE", p.key, "-", "+", "COUNT", "1"}
+	case probeOnlyLast:
+		return request{"TS.GET", p.key}
 	case probeOpenBucket:
 		return request{"TS.REVRANGE", p.key, "-", "+", "LATEST", "COUNT", "1"}
 	}
@@ -37,6 +43,9 @@ func (p probe) seriesProbes(sourceReply client.Value) (probes []probe) {
 	samples := probe{kind: probeSamples, key: p.key}
 	switch p.kind {
 	case probeSeries:
+		if slices.Contains(rangeKeywords, strings.ToUpper(p.key)) {
+			return []probe{{kind: probeOnlyLast, key: p.key}}
+		}
 		info := replyFields(sourceReply)
 		if _, ok := sourceOf(info); ok {
 			probes = append(probes, probe{kind: probeOpenBucket, key: p.key})

@@ -8,7 +8,9 @@ import (
 	"io"
 	"maps"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
@@ -88,6 +90,7 @@ func (r *replacement) load() error {
 	j.updateStatus(func(s *Status) {
 		*s = Status{
 			Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped, UndoPoint: s.UndoPoint,
+			IndexWarnings: s.IndexWarnings,
 		}
 	})
 	losses := lossMarker(j.Server)
@@ -145,7 +148,8 @@ type stagedData struct {
 	modules   []string          // Redis modules whose auxiliary (non-key) data is skipped
 	libraries []sourceLibraries // of each snapshot
 	indexes   indexSet
-	skipped   []string // see indexSet.addMaster
+
+	indexWarnings []string
 }
 
 func newStagedData(j *job) (*stagedData, error) {
@@ -198,9 +202,9 @@ func (s *stagedData) verify(origin string, in io.Reader, skip skipFunc) (*rdb.Su
 // reportStaged reports what has been verified, and what will be skipped.
 func (j *job) reportStaged(parts []*stagedData) {
 	var keys int
-	var skipped []string
+	var skipped, warnings []string
 	for _, p := range parts {
-		keys, skipped = keys+p.keys, append(skipped, p.skipped...)
+		keys, warnings = keys+p.keys, append(warnings, p.indexWarnings...)
 		for _, module := range p.modules {
 			skipped = append(skipped, describeSkippedModule(module))
 		}
@@ -208,7 +212,8 @@ func (j *job) reportStaged(parts []*stagedData) {
 	if len(skipped) > 0 {
 		j.Log.Warn("module data outside of keys is not imported", "skipped", joinDistinct(skipped))
 	}
-	j.updateStatus(func(s *Status) { s.Skipped = joinDistinct(skipped) })
+	j.updateStatus(func(s *Status) { s.Skipped, s.IndexWarnings = joinDistinct(skipped), nil })
+	j.updateIndexWarnings(nil, warnings)
 	j.Log.Info("import data verified", "source", j.record.Address(), "keys", keys)
 }
 
@@ -304,4 +309,9 @@ func fatalIfMalformed(err error) error {
 		return fatalError{err}
 	}
 	return err
+}
+
+// joinDistinct joins sentences, which several masters may have contributed.
+func joinDistinct(sentences []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(sentences))), " ")
 }

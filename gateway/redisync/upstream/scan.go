@@ -85,8 +85,7 @@ func (s *scanner) receive() (err error) {
 	if err != nil {
 		return err
 	}
-	s.staged.skipped, err = s.staged.indexes.addMaster(conn)
-	if err != nil {
+	if err := s.staged.readIndexes(conn); err != nil {
 		return err
 	}
 	if err := s.startListening(); err != nil {

@@ -163,7 +163,7 @@ func (c *checker) prepareRepair() error {
 		}
 		c.libraries[i] = libraries
 	}
-	indexes, _, err := c.sourceIndexes()
+	source, err := c.readIndexes()
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (c *checker) prepareRepair() error {
 		return err
 	}
 	c.job.updateStatus(c.describeNotifications)
-	if err := c.job.setIndexes(indexes); err != nil {
+	if err := c.job.setIndexes(source.indexes); err != nil {
 		return err
 	}
 	return s.recordIfFull(s.applier.installLibraries(c.libraries))

@@ -37,6 +37,8 @@ type Status struct {
 	Skipped string `json:"skipped,omitempty"`
 	// Warning describes any imported data that may be incomplete, or may not behave as it did at the source.
 	Warning string `json:"warning,omitempty"`
+	// IndexWarnings describes the search indexes that are not imported, or that behave differently in the cluster.
+	IndexWarnings []string `json:"index_warnings,omitempty"`
 	// Conflict describes function libraries on which the source's masters disagree. It prevents a check and a switch.
 	Conflict string `json:"conflict,omitempty"`
 	// PauseMillis is how long neither side accepted writes during the switch.
@@ -74,12 +76,11 @@ type Check struct {
 	Problem     string   `json:"problem,omitempty"` // why the check could not finish
 	Keys        int64    `json:"keys"`              // source keys compared
 	ClusterKeys int64    `json:"cluster_keys"`      // the cluster's keys that were then looked up at the source
-	Differences int64    `json:"differences"`       // differing keys; the libraries and the indexes count as one each
+	Differences int64    `json:"differences"`       // differing keys and indexes; the libraries count as one
 	Copied      int64    `json:"copied,omitempty"`  // keys that were out of date and were copied again, without PSYNC
 	Slots       int      `json:"slots"`             // slots with differing keys
 	Partial     bool     `json:"partial,omitempty"` // the check stopped early, because too many keys differ
 	Examples    []string `json:"examples,omitempty"`
-	Skipped     string   `json:"skipped,omitempty"` // describes the search indexes that cannot be imported
 	// Tolerated counts the keys whose difference an import cannot avoid. They are not included in Differences, and do
 	// not prevent a switch.
 	Tolerated         int64    `json:"tolerated,omitempty"`

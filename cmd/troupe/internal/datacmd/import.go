@@ -306,6 +306,9 @@ func (r *importRun) printWarnings(st *upstream.Status) {
 			r.printf("Warning: %s", warning)
 		}
 	}
+	for _, warning := range st.IndexWarnings {
+		r.printf("Warning: %s", warning)
+	}
 	if st.Conflict != "" {
 		r.printf("Warning: %s.", st.Conflict)
 	}
@@ -466,9 +469,6 @@ func (r *importRun) compare(args ...string) (upstream.Status, error) {
 }
 
 func (r *importRun) printPassedCheck(c *upstream.Check) {
-	if c.Skipped != "" {
-		r.printf("Warning: %s", c.Skipped)
-	}
 	if c.Tolerated == 0 {
 		r.printf("All %s keys are equal, including values and expiries.", cli.FormatCount(c.Keys))
 		return
