@@ -155,7 +155,7 @@ func (e *editor) choose(id uint32, candidates []Match) {
 		}
 	}
 	for _, c := range skipped {
-		if len(e.neighbors(id)) < e.M && e.hasRoom(c.ID()) {
+		if e.wantsRedundantEdge(id) && e.hasRoom(c.ID()) {
 			e.Link(edge(id, c.ID(), e.layer))
 		}
 	}
@@ -164,6 +164,14 @@ func (e *editor) choose(id uint32, candidates []Match) {
 			e.splice(id, c.ID())
 		}
 	}
+}
+
+// wantsRedundantEdge reports whether a new node should get a neighbor that another one covers.
+func (e *editor) wantsRedundantEdge(id uint32) bool {
+	if e.FewEdges {
+		return e.isSparse(id)
+	}
+	return len(e.neighbors(id)) < e.M
 }
 
 // isCovered reports whether a node is closer to one of the others than its own distance says, or is a duplicate of

@@ -91,6 +91,9 @@ type Graph struct {
 	// M is the number of neighbors that a node should have at most. Layer 0 allows twice as many.
 	M        int
 	Observer Observer
+	// FewEdges gives a new node only as many redundant edges as it needs to stay well connected, instead of up to M. A
+	// search with the same EF is then faster, and has a lower recall.
+	FewEdges bool
 
 	pages        [][]slot
 	nodes, edges int

@@ -104,8 +104,9 @@ func (s *Search) Close() {
 func (g *Graph) descend(space Space, v vector.Vector, layer int) Match {
 	nearest := g.measure(space, v, g.entry)
 	for above := g.at(g.entry).Level; above > layer; {
-		start := nearest
-		for _, id := range g.Neighbors(start.ID(), above) {
+		start, neighbors := nearest, g.Neighbors(nearest.ID(), above)
+		g.prefetch(neighbors)
+		for _, id := range neighbors {
 			nearest = min(nearest, g.measure(space, v, id))
 		}
 		if nearest == start {

@@ -63,6 +63,22 @@ func (e Element) first(b []byte) float64 {
 	return float64(b[0])
 }
 
+// sumOfSquares adds in 64 bits, because the square of a float32 can overflow.
+func (e Element) sumOfSquares(blob []byte) (sum float64) {
+	if e == ElementFloat32 {
+		for i := range len(blob) / floatBytes {
+			x := float64(floatAt(blob, i))
+			sum += float64(x * x)
+		}
+		return sum
+	}
+	for i := 0; i < len(blob); i += e.Size() {
+		x := e.first(blob[i:])
+		sum += float64(x * x)
+	}
+	return sum
+}
+
 // Round rounds x to the precision of distances, which is 32 bits for all types but one.
 func (e Element) Round(x float64) float64 {
 	if e == ElementFloat64 {

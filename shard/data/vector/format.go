@@ -44,20 +44,21 @@ func (f Format) Append(dst, blob []byte) []byte {
 	if f.hasNorm() {
 		return appendFloat(append(dst, blob...), float32(norm))
 	}
+	if e == ElementFloat32 { // This loop has the same results as the next, but makes no calls.
+		for i := range f.Dim {
+			dst = appendFloat(dst, float32(float64(floatAt(blob, i))/norm))
+		}
+		return dst
+	}
 	for i := 0; i < len(blob); i += e.Size() {
 		dst = e.Append(dst, e.first(blob[i:])/norm)
 	}
 	return dst
 }
 
-// norm returns the Euclidean length of a blob, or 1 if that is 0. It adds in 64 bits, because the square of a float32
-// can overflow.
+// norm returns the Euclidean length of a blob, or 1 if that is 0.
 func (f Format) norm(blob []byte) float64 {
-	var sum float64
-	for i := 0; i < len(blob); i += f.Element.Size() {
-		x := f.Element.first(blob[i:])
-		sum += float64(x * x)
-	}
+	sum := f.Element.sumOfSquares(blob)
 	if sum == 0 {
 		return 1
 	}

@@ -21,7 +21,7 @@ type graph struct {
 
 func newGraph(c Config) *graph {
 	g := &graph{querySpace: space{c.Format}}
-	g.Space, g.M, g.Observer = &g.querySpace, c.neighbors(), hnsw.Unobserved{}
+	g.Space, g.M, g.Observer, g.FewEdges = &g.querySpace, c.neighbors(), hnsw.Unobserved{}, true
 	if c.Metric == vector.InnerProduct {
 		g.Space = &invertedSpace{g.querySpace}
 	}
