@@ -61,6 +61,7 @@ type Search struct {
 	version txn.Version  // All writers up to this version have ended.
 
 	view       index.View
+	expansions index.Expansions // for view
 	requests   []*index.Request
 	statistics []index.Statistics
 	load       load
@@ -240,6 +241,7 @@ func (s *Search) takeView() error {
 	}
 	return s.Inspect(func(*index.Index) error {
 		s.view = s.index.viewAt(s.version)
+		s.expansions, s.view.Expansions = index.Expansions{}, &s.expansions
 		return nil
 	})
 }

@@ -3,6 +3,7 @@ package call
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/document"
@@ -14,7 +15,8 @@ import (
 // loader encodes the parts of a row that come from its document, in the client's protocol.
 type loader struct {
 	*search
-	now int64
+	now    int64
+	fields document.Buffer
 	// visit is the method write, which is bound only once.
 	visit func(document.Document) error
 
@@ -32,7 +34,7 @@ func (s *searchServer) appendLoaded(dst []byte, hit index.Hit, budget *work.Budg
 	}
 	l := s.loader
 	l.hit, l.out.Buf, l.count, l.work = hit, l.out.Buf[:countBytes], 0, 0
-	if err := s.reader.Load(hit, l.visit); err != nil {
+	if err := l.load(s.reader); err != nil {
 		return nil, err
 	}
 	binary.LittleEndian.PutUint32(l.out.Buf, uint32(l.count))
@@ -50,6 +52,15 @@ func newLoader(q *search, now int64) *loader {
 	return l
 }
 
+// load encodes the current row. It does not visit the shard if the row has only its key and distances.
+func (l *loader) load(r Reader) error {
+	hasPath := func(p property) bool { return p.path != nil }
+	if l.returnsAll || l.withPayloads || slices.ContainsFunc(l.returned, hasPath) {
+		return r.Load(l.hit, l.visit)
+	}
+	return l.write(document.Document{})
+}
+
 func (l *loader) write(doc document.Document) error {
 	doc.Work = &l.work
 	if err := l.writePayload(doc); err != nil || !l.withContent {
@@ -63,7 +74,7 @@ func (l *loader) write(doc document.Document) error {
 	if !l.returnsAll {
 		return nil
 	}
-	return doc.LoadAll(l.now, func(name []byte, v document.Value) {
+	return l.fields.LoadAll(doc, l.now, func(name []byte, v document.Value) {
 		if find(l.returned, name) == none && !isSetting(l.options.def, name) {
 			l.out.Bulk(name)
 			l.writeValue(v)

@@ -126,9 +126,27 @@ func jsonValue(v jsondoc.Value) (Value, error) {
 
 var rootName = []byte("$")
 
+// Buffer holds the memory that LoadAll reuses between documents. Its zero value is ready for use, after which it must
+// not be copied.
+type Buffer struct {
+	elements []element
+	bytes    int                                          // of their fields and values
+	visit    func(field, value []byte, expiry int64) bool // the method add, which is bound only once
+}
+
+type element struct {
+	field, value []byte
+	expiry       int64
+}
+
+func (b *Buffer) add(field, value []byte, expiry int64) bool {
+	b.elements, b.bytes = append(b.elements, element{field, value, expiry}), b.bytes+len(field)+len(value)
+	return len(b.elements) <= maxLoadedFields
+}
+
 // LoadAll calls f with each field of a hash that has not expired by now, or with a whole JSON value and the name "$".
 // The fields of a large hash are sorted, because their stored order differs between nodes. The error is a reply.Error.
-func (d Document) LoadAll(now int64, f func(name []byte, v Value)) error {
+func (b *Buffer) LoadAll(d Document, now int64, f func(name []byte, v Value)) error {
 	switch d.form {
 	case json:
 		v, err := jsonValue(d.root)
@@ -137,7 +155,7 @@ func (d Document) LoadAll(now int64, f func(name []byte, v Value)) error {
 		}
 		return err
 	case table:
-		return loadSorted(d.table, now, f)
+		return b.loadSorted(d.table, now, f)
 	}
 	d.packed().Each(func(field, value []byte, expiry int64) bool {
 		if !hasExpired(expiry, now) {
@@ -148,22 +166,19 @@ func (d Document) LoadAll(now int64, f func(name []byte, v Value)) error {
 	return nil
 }
 
-func loadSorted(t Table, now int64, f func(name []byte, v Value)) error {
-	type element struct {
-		field, value []byte
-		expiry       int64
+func (b *Buffer) loadSorted(t Table, now int64, f func(name []byte, v Value)) error {
+	const usualFields = 4
+	if b.visit == nil {
+		b.elements, b.visit = make([]element, 0, usualFields), b.add
 	}
-	const usualFields = 8
-	elements, size := make([]element, 0, usualFields), 0
-	t.Each(func(field, value []byte, expiry int64) bool {
-		elements, size = append(elements, element{field, value, expiry}), size+len(field)+len(value)
-		return len(elements) <= maxLoadedFields
-	})
-	if size > MaxLoadBytes || len(elements) > maxLoadedFields {
+	b.elements, b.bytes = b.elements[:0], 0
+	t.Each(b.visit)
+	defer clear(b.elements) // They are views of the hash.
+	if b.bytes > MaxLoadBytes || len(b.elements) > maxLoadedFields {
 		return ErrTooLarge
 	}
-	slices.SortFunc(elements, func(a, b element) int { return bytes.Compare(a.field, b.field) })
-	for _, e := range elements {
+	slices.SortFunc(b.elements, func(x, y element) int { return bytes.Compare(x.field, y.field) })
+	for _, e := range b.elements {
 		if !hasExpired(e.expiry, now) {
 			f(e.field, Value{Kind: Text, Text: e.value})
 		}

@@ -45,12 +45,13 @@ func (r *Record) Key() string { return r.key }
 // analyzer builds a Record.
 type analyzer struct {
 	*Record
-	def     *schema.Index
-	stemmer text.Stemmer
-	rare    extras
-	indexes map[string]termID // of the elements of terms
-	states  []termState       // for the elements of terms
-	buffer  []byte
+	def      *schema.Index
+	stemmer  text.Stemmer
+	rare     extras
+	indexes  map[string]termID // of the elements of terms
+	states   []termState       // for the elements of terms
+	buffer   []byte
+	sortable []sortableText
 
 	position, textBytes, strings int
 }
@@ -94,6 +95,7 @@ func Analyze(def *schema.Index, key string, doc document.Document) (*Record, err
 	if err := a.addPayload(doc); err != nil {
 		return nil, err
 	}
+	a.texts = packTexts(a.sortable)
 	if !a.rare.equal(&noExtras) {
 		a.extras = new(a.rare)
 	}
@@ -170,7 +172,7 @@ func (a *analyzer) addColumns(f *schema.Field, v *document.Values) {
 		if !f.Unnormalized {
 			value = text.Fold(value)
 		}
-		a.rare.texts = append(a.rare.texts, sortableText{f.Number, value})
+		a.sortable = append(a.sortable, sortableText{f.Number, value})
 	}
 }
 

@@ -6,6 +6,10 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"unsafe"
+
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/search/schema"
 )
 
 // termID identifies a term, which is a word, a stem, a tag, or the absence of a field.
@@ -63,6 +67,7 @@ type entry struct {
 	key     string
 	tokens  []token  // sorted
 	numbers []number // by field, and then in the order of the document
+	texts   packedTexts
 	// These count each word as often as the weight of its field says.
 	length, maxFrequency uint32
 	score                float32
@@ -74,20 +79,13 @@ type entry struct {
 type extras struct {
 	expiry        int64         // of the key, or 0
 	fieldExpiries map[int]int64 // by position in the schema
-	texts         []sortableText
 	payload       string
 }
 
 var noExtras extras
 
-type sortableText struct {
-	field int
-	text  string
-}
-
 func (e *extras) equal(other *extras) bool {
-	return e.expiry == other.expiry && maps.Equal(e.fieldExpiries, other.fieldExpiries) &&
-		slices.Equal(e.texts, other.texts) && e.payload == other.payload
+	return e.expiry == other.expiry && maps.Equal(e.fieldExpiries, other.fieldExpiries) && e.payload == other.payload
 }
 
 // firstExpiry returns the earliest expiry of the key or a field, or 0.
@@ -149,13 +147,23 @@ func (e *entry) numbersOf(field int) []number {
 }
 
 // column returns the sortable value of a field. That of a GEO field is its text.
-func (e *entry) column(field int) Value {
-	i, found := slices.BinarySearchFunc(e.texts, field, func(t sortableText, field int) int { return t.field - field })
-	if found {
-		return Value{Kind: Text, Text: e.texts[i].text}
+func (e *entry) column(f *schema.Field) Value {
+	if f.Type != schema.Numeric {
+		if text, found := e.texts.find(f.Number); found {
+			return Value{Kind: Text, Text: text}
+		}
 	}
-	if numbers := e.numbersOf(field); len(numbers) > 0 {
+	if numbers := e.numbersOf(f.Number); len(numbers) > 0 {
 		return Value{Kind: Number, Number: numbers[0].value}
 	}
 	return Value{}
+}
+
+// prefetchColumn starts loading what column reads.
+func (e *entry) prefetchColumn(f *schema.Field) {
+	if f.Type == schema.Numeric {
+		data.PrefetchSlice(e.numbers)
+	} else {
+		data.PrefetchLine(unsafe.StringData(string(e.texts)))
+	}
 }

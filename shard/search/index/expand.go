@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -12,6 +13,30 @@ import (
 
 // minAffixBytes is the size of the shortest prefix, suffix or infix that matches anything, as in Redis.
 const minAffixBytes = 2
+
+// Expansions remembers the terms that patterns match. It is valid for one view, whose entries keep their terms in the
+// index. The zero value is empty. It is not safe for concurrent use.
+type Expansions struct{ terms map[*query.Node][]queryTerm }
+
+// expandOnce is like expand for an empty set, but uses the expansions of the view. It also finishes the set.
+func (s *search) expandOnce(set *termSet, space namespace, n *query.Node, pattern string) {
+	known := cmp.Or(s.view.Expansions, &Expansions{})
+	terms, found := known.terms[n]
+	if !found {
+		s.expand(set, space, n, pattern)
+	}
+	for i := 0; i < len(terms) && s.err == nil; i++ {
+		s.addTerm(set, terms[i])
+		s.spend(2)
+	}
+	s.finish(set)
+	if known.terms == nil {
+		known.terms = map[*query.Node][]queryTerm{}
+	}
+	if s.err == nil {
+		known.terms[n] = set.terms
+	}
+}
 
 // expand adds the terms of a namespace that a node with a pattern matches, given its normalized text.
 func (s *search) expand(set *termSet, space namespace, n *query.Node, pattern string) {

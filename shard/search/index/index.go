@@ -1,6 +1,7 @@
 package index
 
 import (
+	"hash/fnv"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -18,8 +19,9 @@ type Index struct {
 	entries    table[entry]
 	terms      table[term]
 	dictionary btree.Map[string, termID]
-	numbers    []numberTree // by position in the schema, for NUMERIC and GEO fields
-	expiries   numberTree   // the first expiry of each entry that has one
+	termByHash map[uint32]termID // a shortcut for the dictionary, which can lack terms whose hashes have collided
+	numbers    []numberTree      // by position in the schema, for NUMERIC and GEO fields
+	expiries   numberTree        // the first expiry of each entry that has one
 	vectors    []vectorField
 	links      int // counts the calls of ApplyLink
 	size       Size
@@ -33,6 +35,7 @@ type term struct {
 // New returns an empty index.
 func New(def *schema.Index) *Index {
 	x := &Index{def: def, numbers: make([]numberTree, len(def.Fields)), expiries: newNumberTree()}
+	x.termByHash = map[uint32]termID{}
 	for i := range def.Fields {
 		switch def.Fields[i].Type {
 		case schema.Text:
@@ -77,11 +80,28 @@ func (x *Index) Add(r *Record, previous ID) ID {
 	return id
 }
 
+// hashTerm needs no secret seed, because a collision only costs a search of the dictionary.
+func hashTerm(key string) uint32 {
+	h := fnv.New32a()
+	h.Write([]byte(key))
+	return h.Sum32()
+}
+
+// findTerm avoids the dictionary if it can, because most comparisons in that tree miss the cache.
+func (x *Index) findTerm(key string) (t termID, found bool) {
+	t, found = x.termByHash[hashTerm(key)]
+	if found && x.terms.at(t).key == key {
+		return t, true
+	}
+	return x.dictionary.Get(key)
+}
+
 func (x *Index) addPosting(key string, id ID) termID {
-	t, found := x.dictionary.Get(key)
+	t, found := x.findTerm(key)
 	if !found {
 		t = x.terms.add(term{key: key})
 		x.dictionary.Set(key, t)
+		x.termByHash[hashTerm(key)] = t
 		x.size.countTerm(key, 1)
 	}
 	x.terms.at(t).add(id)
@@ -122,6 +142,7 @@ func (x *Index) removePosting(t termID, id ID) {
 	term.remove(id)
 	if term.isEmpty() {
 		x.dictionary.Delete(term.key)
+		delete(x.termByHash, hashTerm(term.key))
 		x.size.countTerm(term.key, -1)
 		x.terms.remove(t)
 	}
@@ -131,12 +152,12 @@ func (x *Index) removePosting(t termID, id ID) {
 func (x *Index) Equal(id ID, r *Record) bool {
 	e := x.entries.at(id)
 	if e.key != r.key || e.score != r.score || len(e.tokens) != len(r.tokens) || !slices.Equal(e.numbers, r.numbers) ||
-		!e.extras.equal(r.extras) || !x.hasVectors(id, r) {
+		e.texts != r.texts || !e.extras.equal(r.extras) || !x.hasVectors(id, r) {
 		return false
 	}
 	terms := make([]termID, 0, usualTerms)
 	for _, key := range r.terms {
-		t, found := x.dictionary.Get(key)
+		t, found := x.findTerm(key)
 		if !found || len(e.occurrences(t)) == 0 {
 			return false
 		}
@@ -170,5 +191,5 @@ func (x *Index) Column(id ID, field int, now int64) Value {
 	if e.hasExpired(field, now) {
 		return Value{}
 	}
-	return e.column(field)
+	return e.column(&x.def.Fields[field])
 }

@@ -1,7 +1,9 @@
 package index
 
 import (
+	"reflect"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/search/document"
@@ -38,6 +40,49 @@ func TestEqual(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func collidingWords() (a, b string) {
+	seen := map[uint32]string{}
+	for n := uint64(1); a == ""; n++ {
+		b = "x" + strconv.FormatUint(n*0x9e3779b97f4a7c15, 36)
+		hash := hashTerm(words.key(b))
+		a, seen[hash] = seen[hash], b
+	}
+	return a, b
+}
+
+func TestTermsWithTheSameHash(t *testing.T) {
+	x := newTestIndex(t, "SCHEMA text TEXT NOSTEM")
+	expect := func(word string, want int) {
+		t.Helper()
+		if got := x.mustRun(x.request(word)).Total; got != want {
+			t.Errorf("%s has %d matches, want %d", word, got, want)
+		}
+	}
+	a, b := collidingWords()
+	first := x.insert(x.analyze("a", document.NewHash("text", a)))
+	expect(b, 0)
+	x.insert(x.analyze("b", document.NewHash("text", b)))
+	expect(a, 1)
+	x.Remove(first)
+	expect(a, 0)
+	expect(b, 1)
+}
+
+func TestExpansionsSurviveTheReuseOfATerm(t *testing.T) {
+	x := newTestIndex(t, "SCHEMA text TEXT NOSTEM")
+	x.insert(x.analyze("visible", document.NewHash("text", "help hello")))
+	hidden := x.Add(x.analyze("hidden", document.NewHash("text", "helm")), None)
+	req, view := x.request("*el*"), x.view
+	view.Expansions = &Expansions{}
+	stats, _ := x.Statistics(req, view, nil)
+	x.Remove(hidden)
+	x.Add(x.analyze("later", document.NewHash("text", "other")), None)
+	got, err := x.Match(req, view, stats, nil)
+	if want := x.mustRun(req); err != nil || len(view.Expansions.terms) != 1 || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 }
 

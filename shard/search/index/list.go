@@ -6,8 +6,6 @@ import (
 	"unsafe"
 
 	"github.com/RoaringBitmap/roaring/v2"
-
-	"github.com/troupedb/troupe/shard/data"
 )
 
 // list returns the IDs of all matches among the candidates.
@@ -68,14 +66,21 @@ func (s *search) commonPrefix(ids []ID) string {
 	return prefix
 }
 
-// AppendHits appends a hit without a score or distances for each of a few entries, and prefetches their columns.
+// AppendHits appends a hit without a score or distances for each of a few entries.
 func (x *Index) AppendHits(hits []Hit, ids []ID) []Hit {
 	for _, id := range ids {
-		e := x.entries.at(id)
-		data.PrefetchLine(&e.extras)
-		data.PrefetchSlice(e.numbers)
-		data.PrefetchSlice(e.texts)
-		hits = append(hits, Hit{ID: id, Key: e.key})
+		hits = append(hits, Hit{ID: id, Key: x.Key(id)})
 	}
 	return hits
+}
+
+// AppendColumn appends the result of Column for each of a few hits. Their cache misses overlap.
+func (x *Index) AppendColumn(values []Value, hits []Hit, field int, now int64) []Value {
+	for i := range hits {
+		x.entries.at(hits[i].ID).prefetchColumn(&x.def.Fields[field])
+	}
+	for i := range hits {
+		values = append(values, x.Column(hits[i].ID, field, now))
+	}
+	return values
 }

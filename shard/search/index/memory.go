@@ -6,7 +6,7 @@ import "unsafe"
 const (
 	postingBytes    = 5
 	numberTreeBytes = 28
-	termBytes       = int(unsafe.Sizeof(term{})) + 48 // without the key
+	termBytes       = int(unsafe.Sizeof(term{})) + 64 // without the key
 	mapBytes        = 160
 	mapElementBytes = 32
 )
@@ -45,13 +45,7 @@ func (e *entry) entryBytes() int {
 	return bytes
 }
 
-func (e *entry) columnBytes() int {
-	bytes := sliceBytes(e.numbers) + sliceBytes(e.texts)
-	for _, t := range e.texts {
-		bytes += allocated(len(t.text))
-	}
-	return bytes
-}
+func (e *entry) columnBytes() int { return sliceBytes(e.numbers) + allocated(len(e.texts)) }
 
 // MemBytes estimates the memory that the record's entry will take, with its share of the index's structures.
 func (r *Record) MemBytes() int {

@@ -372,6 +372,7 @@ func (m *model) checkRemoval() {
 			part.Remove(id)
 		}
 		items := part.dictionary.Len() + part.expiries.Len() + part.numbers[3].Len() + part.numbers[4].Len()
+		items += len(part.termByHash)
 		if part.Size() != (Size{}) || items > 0 {
 			m.t.Errorf("an empty index has %d items in its trees, and the size %+v", items, part.Size())
 		}

@@ -84,6 +84,10 @@ func (s *search) compileNumbers(n *query.Node) clause {
 	if n.Kind == query.Circle {
 		c.setCircle(geohash.Shape{Center: n.Center, Radius: n.Meters})
 	}
+	s.readsNumbers = true
+	if n == s.request.Query.Root && s.numbers[c.field].Len() <= count(s.view.Entries) {
+		return c // No choice depends on the estimate.
+	}
 	for _, i := range c.intervals {
 		c.items += s.numbers[c.field].estimate(i)
 		s.spend(estimateWork)

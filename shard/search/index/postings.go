@@ -24,7 +24,10 @@ func (p *postings) add(id ID) {
 		p.long.Add(id)
 		return
 	}
-	i, _ := slices.BinarySearch(p.short, id)
+	i := len(p.short)
+	if i > 0 && id < p.short[i-1] { // Only an ID that is reused can be lower.
+		i, _ = slices.BinarySearch(p.short, id)
+	}
 	p.short = slices.Insert(p.short, i, id)
 }
 

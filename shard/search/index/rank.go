@@ -24,6 +24,13 @@ type ranking struct {
 	isTrimmed  bool // The first limit elements are sorted, so a match must beat the last of them.
 }
 
+// newRanking returns an empty ranking for a number of candidates. With the usual limit, it never has to grow.
+func (s *search) newRanking(candidates, limit int, descending bool) ranking {
+	const usualLimit = 10
+	best := make([]ranked, 0, min(candidates, 2*min(limit, usualLimit)))
+	return ranking{search: s, limit: limit, descending: descending, best: best}
+}
+
 func (r *ranking) compare(a, b ranked) int {
 	order := cmp.Compare(a.value.Number, b.value.Number)
 	if a.value.Kind == Text {
@@ -69,8 +76,8 @@ func (s *search) rank(candidates *roaring.Bitmap, exact bool) Result {
 		return s.list(candidates, exact)
 	}
 	order := s.request.Order
-	r := ranking{search: s, limit: s.request.Limit, descending: order.Descending || order.By == ByScore}
 	total := count(candidates)
+	r := s.newRanking(total, s.request.Limit, order.Descending || order.By == ByScore)
 	// If scores do not decide the order, only the winners need one.
 	scoresAll := !exact || order.By == ByScore && s.scoring.scorer != Unscored
 	s.eachEntry(candidates, func(e *entry) bool {

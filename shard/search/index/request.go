@@ -19,6 +19,8 @@ type View struct {
 	Entries *roaring.Bitmap // read-only
 	Length  uint64          // the sum of the entries' lengths
 	Now     int64           // the time for expiry, in Unix milliseconds
+	// Expansions, if not nil, saves Match from scanning the dictionary again after Statistics.
+	Expansions *Expansions
 }
 
 // Request describes a search. Several goroutines may use it at once.

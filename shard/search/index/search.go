@@ -27,6 +27,7 @@ type search struct {
 	root          clause
 	termSets      []*termSet // those that scores depend on
 	vectorClauses []*vectorClause
+	readsNumbers  bool
 	positionStack
 }
 
@@ -108,16 +109,33 @@ func (s *search) eachEntry(set *roaring.Bitmap, f func(*entry) bool) {
 	ids := set.ManyIterator()
 	for n := ids.NextMany(batch[:]); n > 0; n = ids.NextMany(batch[:]) {
 		s.spend(n)
-		for _, id := range batch[:n] {
-			e := s.entries.at(id)
-			data.PrefetchLine(&e.extras)
-			data.PrefetchSlice(e.numbers)
-			data.PrefetchSlice(e.tokens)
-		}
+		s.prefetch(batch[:n])
 		for _, id := range batch[:n] {
 			if s.err != nil || !f(s.entries.at(id)) {
 				return
 			}
+		}
+	}
+}
+
+// prefetch starts loading entries, and then those of their parts that the request reads.
+func (s *search) prefetch(ids []ID) {
+	for _, id := range ids {
+		data.PrefetchAll(s.entries.at(id))
+	}
+	for _, id := range ids {
+		e := s.entries.at(id)
+		if len(s.termSets) > 0 {
+			data.PrefetchSlice(e.tokens)
+		}
+		if s.readsNumbers {
+			data.PrefetchSlice(e.numbers)
+		}
+		if e.extras != &noExtras {
+			data.PrefetchLine(e.extras)
+		}
+		if order := &s.request.Order; order.By == ByColumn {
+			e.prefetchColumn(&s.def.Fields[order.Position])
 		}
 	}
 }

@@ -69,7 +69,7 @@ const lookupWork = 10
 // include adds a term to a set, if the index has it.
 func (s *search) include(set *termSet, key string) {
 	s.spend(lookupWork)
-	if id, found := s.dictionary.Get(key); found {
+	if id, found := s.findTerm(key); found {
 		s.addTerm(set, queryTerm{id: id, key: key})
 	}
 }
@@ -91,6 +91,13 @@ func (s *search) finish(set *termSet) {
 func (c *termSet) estimate() int { return c.postings }
 
 func (c *termSet) candidates(s *search, within *roaring.Bitmap) (*roaring.Bitmap, bool) {
+	if len(c.terms) == 1 {
+		if t := s.terms.at(c.terms[0].id); t.long != nil { // This saves a copy.
+			set := roaring.And(t.long, within)
+			s.spend(t.work())
+			return set, true
+		}
+	}
 	set := roaring.New()
 	for i := 0; i < len(c.terms) && s.err == nil; i++ {
 		t := s.terms.at(c.terms[i].id)
@@ -136,8 +143,7 @@ func (s *search) compileWord(n *query.Node, fields fieldSet) clause {
 	word := text.Lower(n.Text)
 	if n.Kind != query.Term {
 		c := &wordClause{fields: fields, documents: everyEntry}
-		s.expand(&c.termSet, words, n, word)
-		s.finish(&c.termSet)
+		s.expandOnce(&c.termSet, words, n, word)
 		return c
 	}
 	exact := s.compileKey(words.key(word), fields)
@@ -222,8 +228,7 @@ func (s *search) compileTags(n *query.Node) clause {
 			continue
 		}
 		c := &tagClause{field: n.Field, isPattern: true}
-		s.expand(&c.termSet, tagsOf(n.Field), child, tag)
-		s.finish(&c.termSet)
+		s.expandOnce(&c.termSet, tagsOf(n.Field), child, tag)
 		patterns = append(patterns, c)
 	}
 	s.finish(&list.termSet)

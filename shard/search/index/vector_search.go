@@ -108,8 +108,9 @@ func (s *search) applyKNN(set *roaring.Bitmap, exact bool) (*roaring.Bitmap, boo
 		set = s.filter(set, func(e *entry) bool { return s.root.evaluate(s, e, false).matches })
 	}
 	c := s.vectorClause(s.request.Query.KNN)
-	r := ranking{search: s, limit: c.K}
-	c.shortlist(s, set).Iterate(func(id ID) bool {
+	shortlist := c.shortlist(s, set)
+	r := s.newRanking(count(shortlist), c.K, false)
+	shortlist.Iterate(func(id ID) bool {
 		e := s.entries.at(id)
 		r.offer(ranked{entry: e, value: c.distance(s, e)})
 		return s.err == nil

@@ -26,16 +26,20 @@ type server struct {
 	*Aggregate
 	run    run
 	loader *Loader
-	hits   []index.Hit // those that remain
-	ids    []index.ID  // the matches after those hits
-	batch  [32]index.Hit
-	rows   stream             // nil before the first request
-	terms  *index.TermMatcher // created on demand in each round, because it keeps the budget
+	// The matches after the loader's batch are either in hits or in ids.
+	hits     []index.Hit
+	ids      []index.ID
+	position int                      // of the next row in that batch
+	onIndex  func(*index.Index) error // the method nextBatch, which is bound only once
+	rows     stream                   // nil before the first request
+	terms    *index.TermMatcher       // created on demand in each round, because it keeps the budget
 }
 
 // NewServer implements call.Call.
 func (a *Aggregate) NewServer(r call.Reader) call.Server {
-	return &server{Aggregate: a, loader: a.plan.NewLoader(r)}
+	s := &server{Aggregate: a, loader: a.plan.NewLoader(r)}
+	s.onIndex = s.nextBatch
+	return s
 }
 
 func (s *server) Serve(_ []byte, budget *work.Budget) (page []byte, err error) {
@@ -63,24 +67,33 @@ func (s *server) Serve(_ []byte, budget *work.Budget) (page []byte, err error) {
 	return binary.LittleEndian.AppendUint64(page, morePages), nil
 }
 
+// batchValues is about the number of keys and other values that are read from the index at a time.
+const batchValues = 128
+
 func (s *server) nextBatch(x *index.Index) error {
-	n := min(len(s.ids), len(s.batch))
-	s.hits, s.ids = x.AppendHits(s.batch[:0], s.ids[:n]), s.ids[n:]
-	return nil
+	l := s.loader
+	n := min(len(s.hits)+len(s.ids), 1+batchValues/(1+len(l.columns)))
+	if len(s.hits) > 0 {
+		l.batch, s.hits = s.hits[:n], s.hits[n:]
+	} else {
+		l.batch, s.ids = x.AppendHits(l.batch[:0], s.ids[:n]), s.ids[n:]
+	}
+	s.position = 0
+	return l.readColumns(x)
 }
 
 func (s *server) next() (Row, error) {
-	if len(s.hits) == 0 && len(s.ids) > 0 {
-		if err := s.loader.reader.Inspect(s.nextBatch); err != nil {
+	if s.position == len(s.loader.batch) {
+		if len(s.hits)+len(s.ids) == 0 {
+			return nil, nil
+		}
+		if err := s.loader.reader.Inspect(s.onIndex); err != nil {
 			return nil, err
 		}
 	}
-	if len(s.hits) == 0 {
-		return nil, nil
-	}
-	hit := s.hits[0]
-	s.hits = s.hits[1:]
-	row, err := s.loader.Load(hit, s.run.Budget)
+	hit := &s.loader.batch[s.position]
+	row, err := s.loader.loadAt(s.position, s.run.Budget)
+	s.position++
 	if err != nil {
 		return nil, err
 	}
@@ -93,18 +106,18 @@ func (s *server) next() (Row, error) {
 		row[s.scoreSlot] = expr.Number(hit.Score)
 	}
 	if input := s.plan.input; input.hasTerms {
-		row[input.termsSlot], err = s.matchedTerms(hit)
+		row[input.termsSlot], err = s.matchedTerms(hit.ID)
 	}
 	return row, err
 }
 
-func (s *server) matchedTerms(hit index.Hit) (expr.Value, error) {
+func (s *server) matchedTerms(id index.ID) (expr.Value, error) {
 	var values []expr.Value
 	err := s.loader.reader.Inspect(func(x *index.Index) error {
 		if s.terms == nil {
 			s.terms = new(x.TermMatcher(&s.options.Request, s.run.Budget))
 		}
-		terms, err := s.terms.Terms(hit.ID)
+		terms, err := s.terms.Terms(id)
 		for _, term := range terms[:min(len(terms), expr.MaxTerms)] {
 			values = append(values, expr.Text(term))
 		}

@@ -83,9 +83,14 @@ const (
 type Loader struct {
 	*source
 	reader call.Reader
+	buffer document.Buffer
+
+	// The columns of a batch of hits are read under one lock.
+	batch  []index.Hit
+	values []index.Value // those of the batch, for each column in turn
 
 	// These fields are the arguments and results of the callbacks, which are created once to avoid allocations.
-	hit          index.Hit
+	hit          *index.Hit
 	row          Row
 	pending      []loadedField
 	loaded, cost int // bytes and units of work
@@ -102,12 +107,22 @@ func (p *Plan) NewLoader(reader call.Reader) *Loader {
 
 // Load returns the row for a hit, which is valid until the next call.
 func (l *Loader) Load(hit index.Hit, budget *work.Budget) (Row, error) {
-	clear(l.row)
-	l.hit, l.loaded, l.row[keySlot] = hit, 0, expr.Text(hit.Key)
+	l.batch = append(l.batch[:0], hit)
 	if len(l.columns) > 0 {
 		if err := l.reader.Inspect(l.onIndex); err != nil {
 			return nil, err
 		}
+	}
+	return l.loadAt(0, budget)
+}
+
+// loadAt is like Load for a hit of the batch, whose columns must have been read.
+func (l *Loader) loadAt(position int, budget *work.Budget) (Row, error) {
+	clear(l.row)
+	l.hit, l.loaded = &l.batch[position], 0
+	l.row[keySlot] = expr.Text(l.hit.Key)
+	if err := l.fillColumns(position); err != nil {
+		return nil, err
 	}
 	for l.pending = range slices.Chunk(l.fields, fieldsPerLock) {
 		if err := l.readDocument(l.onFields, budget); err != nil {
@@ -124,7 +139,7 @@ func (l *Loader) Load(hit index.Hit, budget *work.Budget) (Row, error) {
 
 func (l *Loader) readDocument(read func(document.Document) error, budget *work.Budget) error {
 	l.cost = loadCost
-	if err := l.reader.Load(l.hit, read); err != nil {
+	if err := l.reader.Load(*l.hit, read); err != nil {
 		return err
 	}
 	return budget.Spend(l.cost)
@@ -140,9 +155,17 @@ func (l *Loader) count(bytes int) error {
 }
 
 func (l *Loader) readColumns(x *index.Index) error {
-	bytes := 0
+	l.values = l.values[:0]
 	for _, c := range l.columns {
-		switch v := x.Column(l.hit.ID, c.field.Number, l.reader.Now()); v.Kind {
+		l.values = x.AppendColumn(l.values, l.batch, c.field.Number, l.reader.Now())
+	}
+	return nil
+}
+
+func (l *Loader) fillColumns(position int) error {
+	bytes := 0
+	for i, c := range l.columns {
+		switch v := &l.values[i*len(l.batch)+position]; v.Kind {
 		case index.Number:
 			l.row[c.slot] = expr.Number(v.Number)
 		case index.Text:
@@ -173,7 +196,7 @@ func (l *Loader) readFields(doc document.Document) error {
 
 func (l *Loader) readOthers(doc document.Document) error {
 	var others []expr.Value
-	err := doc.LoadAll(l.reader.Now(), func(name []byte, v document.Value) {
+	err := l.buffer.LoadAll(doc, l.reader.Now(), func(name []byte, v document.Value) {
 		if !l.input.has(string(name)) {
 			others = append(others, expr.Text(string(name)), copyOf(v))
 		}

@@ -26,7 +26,8 @@ func open(t *testing.T, h *enginetest.Harness) document.Document {
 func expect(t *testing.T, d document.Document, now int64, want string) {
 	t.Helper()
 	got := ""
-	err := d.LoadAll(now, func(name []byte, v document.Value) { got += fmt.Sprintf("%s=%s;", name, v.Text) })
+	add := func(name []byte, v document.Value) { got += fmt.Sprintf("%s=%s;", name, v.Text) }
+	err := new(document.Buffer).LoadAll(d, now, add)
 	if got != want || err != nil {
 		t.Errorf("got %.100s (%v), want %.100s", got, err, want)
 	}
