@@ -20,7 +20,8 @@ const (
 	refusedListWarning   = "Search indexes are not imported, because the source refuses FT._LIST."
 	hiddenOptionsWarning = "The source does not report the aliases, synonyms and some options of its search indexes, " +
 		"such as SKIPINITIALSCAN. An imported index can therefore have more documents, and FT.DROPINDEX refuses DD " +
-		"for it. To allow DD, drop the index after the switch and create it again."
+		"for it. To allow DD, drop the index after the switch and create it again. The cluster has lower limits " +
+		"on the size of a document, so compare hash_indexing_failures in FT.INFO before the switch."
 	dialectAdvice = "The cluster uses dialect 1, so add DIALECT to each query that needs another."
 )
 
@@ -52,9 +53,12 @@ func (s *sourceIndexes) addMaster(conn *checkConn) error {
 			return err
 		}
 	}
-	replies, err := conn.do(
-		request{"CONFIG", "GET", "search-default-dialect"}, request{"FT.CONFIG", "GET", "DEFAULT_DIALECT"})
-	s.dialect = cmp.Or(s.dialect, dialectWarning(replies[0], replies[1]))
+	config, err := conn.do(request{"CONFIG", "GET", "search-default-dialect"})
+	moduleConfig := make([]client.Value, 1)
+	if err == nil && len(config[0].Elems) == 0 {
+		moduleConfig, err = conn.do(request{"FT.CONFIG", "GET", "DEFAULT_DIALECT"})
+	}
+	s.dialect = cmp.Or(s.dialect, dialectWarning(config[0], moduleConfig[0]))
 	return err
 }
 

@@ -1,6 +1,8 @@
 package text
 
 import (
+	"strings"
+
 	"github.com/blevesearch/snowballstem"
 	"github.com/blevesearch/snowballstem/arabic"
 	"github.com/blevesearch/snowballstem/danish"
@@ -42,11 +44,17 @@ var stemmers = map[string]Stemmer{
 	"norwegian":  norwegian.Stem,
 	"portuguese": portuguese.Stem,
 	"romanian":   romanian.Stem,
-	"russian":    russian.Stem,
+	"russian":    stemRussian,
 	"spanish":    spanish.Stem,
 	"swedish":    swedish.Stem,
 	"tamil":      tamil.Stem,
 	"turkish":    turkish.Stem,
+}
+
+// stemRussian treats ё as е, because most texts omit its dots. Snowball does so only in releases after our library's.
+func stemRussian(env *snowballstem.Env) bool {
+	env.SetCurrent(strings.ReplaceAll(env.Current(), "ё", "е"))
+	return russian.Stem(env)
 }
 
 // StemmerFor returns the stemmer for the lower-case name of a language, or nil if there is none.

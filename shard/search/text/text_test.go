@@ -34,3 +34,11 @@ func FuzzStem(f *testing.F) {
 		}
 	})
 }
+
+func TestRussianStemsIgnoreDots(t *testing.T) {
+	for _, word := range []string{"ёлка", "ёлки", "елка"} {
+		if stem := StemmerFor("russian").Stem(word); stem != "елк" {
+			t.Errorf("the stem of %s is %s", word, stem)
+		}
+	}
+}
