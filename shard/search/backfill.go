@@ -89,6 +89,9 @@ func (p *part) backfill() (progressed bool) {
 		if w.pending.replaced {
 			return false
 		}
+		// The scan skips the keys that a writer has changed or deleted, so the index will never have their committed
+		// values.
+		w.restartsSearches = w.restartsSearches || p.mayLackKeysOf(w)
 	}
 	first, count, _ := s.ks.Params()
 	a, end := &s.allowance, min(p.end, uint64(first+count)<<data.ScanBits)
@@ -105,6 +108,22 @@ func (p *part) backfill() (progressed bool) {
 	return true
 }
 
+// maxComparedKeys limits the keys of one writer that each step of a backfill looks up.
+const maxComparedKeys = 64
+
+// mayLackKeysOf reports whether a writer may have changed a key that the backfill has yet to index.
+func (p *part) mayLackKeysOf(w *writer) bool {
+	if len(w.pending.keys) > maxComparedKeys {
+		return true
+	}
+	for key := range w.pending.keys {
+		if p.documents[key] == nil && p.index.def.Covers([]byte(key)) {
+			return true
+		}
+	}
+	return false
+}
+
 // backfillKey indexes the key in record r, unless a write has done so or is going to. It needs no version, because no
 // search reads an index before its backfill has ended.
 func (p *part) backfillKey(r data.Ref) {
@@ -115,7 +134,6 @@ func (p *part) backfillKey(r data.Ref) {
 	}
 	for _, w := range p.source.writers {
 		if _, changed := w.pending.keys[string(name)]; changed {
-			w.restartsSearches = true // The index will never have the key's committed value.
 			return
 		}
 	}

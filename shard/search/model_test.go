@@ -36,6 +36,9 @@ func TestSearchesSeeTheirSnapshots(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &model{fixture: newFixture(t), rand: rand.New(rand.NewPCG(seed, 0))}
+			for i := range smallSourceKeys * int(seed%2) { // With these keys, backfills overlap with branches.
+				m.DoArgs("set", fmt.Sprint("other:", i), "1")
+			}
 			for range 2000 {
 				m.step()
 			}
@@ -110,12 +113,17 @@ func (m *model) randomReplacement() []string {
 }
 
 func (m *model) runBranch() {
+	if m.rand.IntN(8) == 0 {
+		m.DoArgs(m.randomReplacement()...)
+	}
 	b := m.newBranch()
 	for range 1 + m.rand.IntN(8) {
 		switch n := m.rand.IntN(100); {
-		case n < 75:
+		case n < 15:
+			b.run("~del", fmt.Sprint("doc:", m.rand.IntN(modelKeys)))
+		case n < 70:
 			b.run(m.randomWrite()...)
-		case n < 85:
+		case n < 80:
 			m.finishOne()
 		case n < 95:
 			m.tick()

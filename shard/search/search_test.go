@@ -137,25 +137,30 @@ func (f *fixture) fill() (rows []string) {
 	return rows
 }
 
-// The backfill cannot index the committed value of a key that a branch has changed.
+// The backfill cannot index the committed value of a key that a branch has changed, and does not even meet one that it
+// has deleted.
 func TestBackfillMeetsUncommittedChange(t *testing.T) {
-	for _, kind := range []engine.TaskKind{engine.TaskCommit, engine.TaskAbort} {
-		f := newFixture(t)
-		rows := f.fill()
-		f.DoArgs(f.defineCommand()...)
-		b := f.newBranch()
-		b.run("hset", "doc:100", "y", "1")
-		for f.Engine.Tick(f.Now) {
+	for _, change := range []string{"hset doc:100 y 1", "~del doc:100", "hdel doc:100 n", "pexpire doc:100 1"} {
+		for _, kind := range []engine.TaskKind{engine.TaskCommit, engine.TaskAbort} {
+			f := newFixture(t)
+			rows := f.fill()
+			f.DoArgs(f.defineCommand()...)
+			b := f.newBranch()
+			b.run(strings.Fields(change)...)
+			f.Now += 2
+			for f.Engine.Tick(f.Now) {
+			}
+			q := f.newQuery("hash", false)
+			q.onDetach = func() {
+				b.run("~del", "doc:100")
+				b.run("hset", "doc:100", "n", "1")
+				b.end(kind)
+			}
+			if err := q.Begin(); !errors.Is(err, ErrOutdated) {
+				t.Errorf("%s: got %v", change, err)
+			}
+			f.expect(f.begin("hash"), rows...)
 		}
-		q := f.newQuery("hash", false)
-		q.onDetach = func() {
-			b.run("hset", "doc:100", "y", "2")
-			b.end(kind)
-		}
-		if err := q.Begin(); !errors.Is(err, ErrOutdated) {
-			t.Fatalf("got %v", err)
-		}
-		f.expect(f.begin("hash"), rows...)
 	}
 }
 
