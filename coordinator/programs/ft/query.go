@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/argbuf"
@@ -76,6 +78,7 @@ func (q *query) run() error {
 	if argbuf.Size(t.Args) > maxInlineQueryBytes {
 		t.Mode().RestartIfOnEventLoop()
 		t.Mode().RestartIfInterleaved()
+		t.Reserve(parsingBytes(t.Args))
 	}
 	if q.layout.IsLocal && !t.Nested && !t.Mode().Coordinated() {
 		if err := q.try(q.runInline); !isTransient(err) {
@@ -99,6 +102,20 @@ func (q *query) run() error {
 		}
 	}
 	return saga.ErrDown
+}
+
+// parsingBytes estimates the memory for parsing a command. Each clause, operand or step of a path needs a separator.
+func parsingBytes(args [][]byte) int {
+	const bytesPerClause, maxClauses, bytesPerArgument = 384, 1 << 16, 64
+	separators := 0
+	for _, arg := range args {
+		for _, c := range arg {
+			if c < utf8.RuneSelf && !unicode.IsLetter(rune(c)) && !unicode.IsDigit(rune(c)) {
+				separators++
+			}
+		}
+	}
+	return argbuf.Size(args) + len(args)*bytesPerArgument + min(separators, maxClauses)*bytesPerClause
 }
 
 // try calls run, and discards its output if it fails.

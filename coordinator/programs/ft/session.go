@@ -105,6 +105,11 @@ func (q *nodeQuery) plan(req *beginRequest, args [][]byte, p *pinned) error {
 		p.info = info.Append(nil)
 		return err
 	}
+	if argbuf.Size(args) > maxInlineQueryBytes {
+		if err := q.search.Reserve(parsingBytes(args)); err != nil {
+			return err
+		}
+	}
 	def, _ := q.search.Definition()
 	c, err := parse(def, args, req.resp3)
 	if err != nil {

@@ -63,10 +63,11 @@ func Cost(bytes int) int { return 1 + bytes/bytesPerUnit }
 
 // Evaluator evaluates expressions, and reuses its memory. It is not safe for concurrent use.
 type Evaluator struct {
-	Budget  *work.Budget
-	row     []Value
-	stack   []Value // the arguments of the calls in progress
-	created int     // see MaxCreatedBytes
+	Budget      *work.Budget
+	row         []Value
+	stack       []Value // the arguments of the calls in progress
+	created     int     // see MaxCreatedBytes
+	createdPeak work.Peak
 }
 
 // Evaluate returns the value of e for a row. The result is never missing, and may share memory with the row's values.
@@ -139,6 +140,9 @@ func (ev *Evaluator) call(e *Expr) (Value, error) {
 	ev.created += result.Size()
 	if ev.created > MaxCreatedBytes {
 		return Value{}, ErrTooLarge
+	}
+	if err := ev.createdPeak.Reach(ev.Budget, ev.created); err != nil {
+		return Value{}, err
 	}
 	return result, ev.Budget.Spend(e.function.cost + Cost(SizeOf(args)+result.Size()))
 }

@@ -171,12 +171,17 @@ func TestExpensivePipelinesAreStopped(t *testing.T) {
 		{product(strings.Repeat("x,", 200)), errNoTime},
 		{product("a,b,c,d,e,f,g,h,i,j"), errNoMemory},
 		{doubling(20), errNoMemory},
+		{doubling(14) + strings.Repeat(" APPLY upper(@t)", 40) + " FILTER 0", errNoMemory},
+		{doubling(14) + " FILTER '0==" + strings.Repeat("strlen(upper(@t))+", 40) + "1'", errNoMemory},
 		{doubling(22) + strings.Repeat(" APPLY @t", 9), errLargeRow},
 		{"*" + strings.Repeat(" APPLY 1", maxArguments), errTooLong},
 		{"*" + strings.Repeat(" GROUPBY 0", maxGroupings+1), errTooLong},
 	} {
 		h := fruits(t, 2)
 		h.Budget = &work.Budget{Supervisor: &allowance{slices: 500, bytes: 1 << 20}}
+		if c.want == errLargeRow {
+			h.Budget = nil
+		}
 		if got := aggregate(h, c.args); got != "-"+c.want.Error() {
 			t.Errorf("%.60s: got %.60s, want %v", c.args, got, c.want)
 		}

@@ -53,11 +53,15 @@ func (a *apply) open(r *run, in stream) stream {
 			return nil, err
 		}
 		row[a.slot], err = r.Evaluate(a.expression, row)
-		switch {
-		case err != nil || row[a.slot].Kind() < expr.KindText:
+		if err != nil || row[a.slot].Kind() < expr.KindText {
 			return row, err
-		case rowBytes(row) > maxRowBytes:
+		}
+		size := rowBytes(row)
+		if size > maxRowBytes {
 			return nil, errLargeRow
+		}
+		if err := r.rowPeak.Reach(r.Budget, size); err != nil {
+			return nil, err
 		}
 		row[a.slot] = row[a.slot].Clone() // It may be a small part of a large intermediate value.
 		return row, r.spend(len(row) + row[a.slot].Size())

@@ -53,10 +53,11 @@ type run struct {
 	expr.Evaluator
 	// total is the count in the reply: that of the matches or of the last groups, less the rows that FILTER has
 	// removed.
-	total          int
-	held, reserved int      // bytes
-	key            []byte   // a buffer for the key of a map
-	random         rng.Rand // Its seed is always the same, so that replies can be reproduced.
+	total             int
+	held              int // bytes
+	heldPeak, rowPeak work.Peak
+	key               []byte   // a buffer for the key of a map
+	random            rng.Rand // Its seed is always the same, so that replies can be reproduced.
 }
 
 func newRun(budget *work.Budget) *run { return &run{Evaluator: expr.Evaluator{Budget: budget}} }
@@ -71,17 +72,14 @@ func (r *run) chain(rows stream, stages []stage) stream {
 // spend counts the work of handling values of the given size.
 func (r *run) spend(bytes int) error { return r.Budget.Spend(expr.Cost(bytes)) }
 
-// hold counts memory that is about to be filled. A budget cannot take memory back, so it is charged the peak.
+// hold counts memory that is about to be filled.
 func (r *run) hold(bytes int) error {
 	r.held += bytes
 	if r.held > maxHeldBytes {
 		return errMemory
 	}
-	if growth := r.held - r.reserved; growth > 0 {
-		r.reserved = r.held
-		if err := r.Budget.Reserve(growth); err != nil {
-			return err
-		}
+	if err := r.heldPeak.Reach(r.Budget, r.held); err != nil {
+		return err
 	}
 	return r.spend(bytes)
 }

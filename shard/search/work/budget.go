@@ -41,3 +41,17 @@ func (b *Budget) Reserve(bytes int) error {
 	}
 	return b.Supervisor.Reserve(bytes)
 }
+
+// Peak charges a Budget for memory that comes and goes. A budget cannot take memory back, so it is charged the largest
+// size so far.
+type Peak struct{ reserved int }
+
+// Reach reports the current size in bytes.
+func (p *Peak) Reach(b *Budget, bytes int) error {
+	growth := bytes - p.reserved
+	if growth <= 0 {
+		return nil
+	}
+	p.reserved = bytes
+	return b.Reserve(growth)
+}
