@@ -59,6 +59,7 @@ type Run struct {
 	sequence     atomic.Int64               // orders calls and returns
 	expiryWrites [expiryGroups]atomic.Int64 // see session.expiringGroup
 	progress     map[Workload]*progress
+	awaited      atomic.Pointer[Workload] // the workload that awaitProgress is waiting for, or nil
 	sessions     []*session
 	cancel       context.CancelFunc
 	running      sync.WaitGroup
@@ -165,7 +166,8 @@ func (r *Run) Finish(ctx context.Context) (*History, error) {
 	return h, err
 }
 
-// maxExtraTurns limits how long Finish keeps the clients running for a workload that has not completed a write.
+// maxExtraTurns limits how long Finish keeps the clients running for a workload that has not completed a write. It
+// counts for each workload of the run, because the awaited one gets the turns of all.
 const maxExtraTurns = 100
 
 // awaitProgress gives every workload a chance to complete a write, so that a run does not fail merely for being short.
@@ -178,8 +180,9 @@ func (r *Run) awaitProgress(ctx context.Context) {
 	}
 	for _, name := range r.options.Workloads {
 		p := r.progress[name]
-		limit := p.turns.Load() + maxExtraTurns
+		limit := p.turns.Load() + maxExtraTurns*int64(len(r.options.Workloads))
 		for !p.wrote.Load() && p.turns.Load() < limit {
+			r.awaited.Store(&name)
 			if !sleep(ctx, retryDelay) {
 				return
 			}

@@ -56,6 +56,9 @@ func (s *session) loop(ctx context.Context) {
 			sleep(ctx, retryDelay)
 		} else {
 			s.workload, s.refused = pick(s, o.Workloads), false
+			if awaited := s.run.awaited.Load(); awaited != nil {
+				s.workload = *awaited
+			}
 			workloads[s.workload].turn(ctx, s)
 			s.run.progress[s.workload].turns.Add(1)
 		}
