@@ -58,6 +58,34 @@ func oneBadDisk(c *cluster) {
 	c.repairDisks()
 }
 
+// diskFailsDuringHandoff makes a node's journal fail while the node gives up its shards because of its catalog log.
+func diskFailsDuringHandoff(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	m := c.follower(l)
+	failBelow := func(dir string) {
+		c.journal.event("fail every write and sync below %s on %s", dir, m)
+		m.disk.SetFail(func(op, path string) error {
+			if (op == "write" || op == "sync") && strings.HasPrefix(path, dir) {
+				return syscall.EIO
+			}
+			return nil
+		})
+	}
+	failBelow(dataDir + "/catalog/")
+	for began := time.Now(); !l.node(m).BadDisk && time.Since(began) < maxDiskOutage; time.Sleep(time.Millisecond) {
+		if status, err := c.status(l.leader()); err == nil && status.Leader != 0 {
+			l.status = status
+		}
+	}
+	failBelow(dataDir)
+	time.Sleep(maxDiskOutage)
+	c.expectAvailable(l, "INCR")
+	c.repairDisks()
+}
+
 // fillAllDisks fills every disk. Reads must continue.
 func fillAllDisks(c *cluster) {
 	l, ok := c.balancedLayout()

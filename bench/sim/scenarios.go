@@ -591,6 +591,10 @@ var baseScenarios = []*Scenario{
 		faults: []fault{oneBadDisk}, refusals: []string{"MISCONF"}, faultCount: 1,
 	},
 	{
+		Name: "bad-disk-during-handoff", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{diskFailsDuringHandoff}, refusals: []string{"MISCONF"}, faultCount: 1,
+	},
+	{
 		Name: "full-disks", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{fillAllDisks}, refusals: []string{"MISCONF"}, faultCount: 1,
 	},

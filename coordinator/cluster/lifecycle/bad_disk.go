@@ -20,7 +20,7 @@ import (
 const (
 	// badDiskRetryDelay is the time between attempts to stop because of a bad disk.
 	badDiskRetryDelay = 3 * time.Second
-	// diskProbeInterval is how often a stopped node tests its disk.
+	// diskProbeInterval is how often a stopping or stopped node checks its disk.
 	diskProbeInterval = time.Second
 	// minFreeBytes is the space that a node needs in addition to its data. It covers what the logs preallocate.
 	minFreeBytes = 32 << 20
@@ -90,8 +90,17 @@ func (s *Shutdown) giveUpShards(ctx context.Context, m *Member) (err error) {
 			return m.FailOverTo(ctx, replicas)
 		}
 	}
-	switch err = switchOverAll(ctx, m, m.BeginBadDiskRestart, replicas); {
+	switchover, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if replicas != nil {
+		go s.storage.cancelOnFailure(switchover, cancel)
+	}
+	err = switchOverAll(switchover, m, m.BeginBadDiskRestart, replicas)
+	switch {
 	case ctx.Err() != nil, errors.Is(err, catalog.CannotSpare):
+	case err != nil && switchover.Err() != nil: // The log has stopped committing, so only a failover can succeed.
+		s.cancelLeave(m)
+		return s.giveUpShards(ctx, m)
 	case err != nil:
 		s.cancelLeave(m)
 	default:
@@ -99,6 +108,20 @@ func (s *Shutdown) giveUpShards(ctx context.Context, m *Member) (err error) {
 		_, err = announceShutdown(m, switchedOver)
 	}
 	return err
+}
+
+// cancelOnFailure calls cancel if the store fails before ctx is done.
+func (s *Storage) cancelOnFailure(ctx context.Context, cancel context.CancelFunc) {
+	ticker := s.clock.NewSharedTicker(diskProbeInterval)
+	defer ticker.Stop()
+	for !s.store.Failed() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+	}
+	cancel()
 }
 
 // finishBadDisk stops the node if it has given up its shards, and schedules another attempt otherwise.
