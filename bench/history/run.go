@@ -166,8 +166,8 @@ func (r *Run) Finish(ctx context.Context) (*History, error) {
 	return h, err
 }
 
-// maxExtraTurns limits how long Finish keeps the clients running for a workload that has not completed a write. It
-// counts for each workload of the run, because the awaited one gets the turns of all.
+// maxExtraTurns, multiplied by the number of workloads, limits the turns for which Finish waits until a workload
+// completes its first write.
 const maxExtraTurns = 100
 
 // awaitProgress gives every workload a chance to complete a write, so that a run does not fail merely for being short.

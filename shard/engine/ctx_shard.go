@@ -12,7 +12,7 @@ import (
 // Watch adds a watcher to the key and returns the version to pass to Unchanged.
 func (c *Ctx) Watch() (version uint64) { return c.engine.Watch(&c.Key) }
 
-// Unwatch removes the watcher for which Watch has returned version.
+// Unwatch releases a watch, given the version that Watch returned.
 func (c *Ctx) Unwatch(version uint64) { c.engine.Unwatch(&c.Key, version) }
 
 // Unchanged reports whether the key is unchanged since Watch returned version.

@@ -43,8 +43,8 @@ func (t *watchTable) add(ks *keyspace.Keyspace, k *keyspace.Key) (version uint64
 	return t.version
 }
 
-// remove removes the watcher for which add has returned version. It ignores one from before a failover or a move,
-// because the entry counts only later watchers, whose transactions would fail without it.
+// remove releases the watch with the given version. It ignores a watch that predates the entry, as after a failover or
+// a move, because releasing it could delete the entry and abort the transaction of a current watcher.
 func (t *watchTable) remove(id keyID, version uint64) {
 	if entry := t.entries[id]; entry != nil && version > entry.created {
 		if entry.watchers--; entry.watchers == 0 {
@@ -99,7 +99,7 @@ func (e *Engine) Unchanged(k *keyspace.Key, version uint64) bool {
 	return e.watches.unchanged(e.KS, k, version)
 }
 
-// Unwatch removes the watcher for which Watch has returned version.
+// Unwatch releases a watch, given the version that Watch returned.
 func (e *Engine) Unwatch(k *keyspace.Key, version uint64) {
 	e.watches.remove(keyID{k.DB, string(k.Name)}, version)
 }

@@ -129,8 +129,8 @@ func (req *request) execute(srv *session.Server) []byte {
 	return out.Buf
 }
 
-// mayRead returns a test for the prefixes that the user may search now. It does not matter which user opened the
-// cursor.
+// mayRead returns a function that reports whether the requesting user may search a key prefix. The permissions of the
+// user who opened the cursor do not apply.
 func (req *request) mayRead(srv *session.Server) func(prefix string) bool {
 	if req.User == nil {
 		return func(string) bool { return true }

@@ -99,7 +99,8 @@ func dialectWarning(config, moduleConfig client.Value) string {
 	return fmt.Sprintf("The source's search-default-dialect is %.10q. %s", dialect, dialectAdvice)
 }
 
-// warnings describes what a cluster with the given indexes lacks. It can have a skipped index from the stream.
+// warnings describes what the import has left out, given the cluster's indexes. A skipped index gets no warning if the
+// cluster has received its definition through the replication stream.
 func (s *sourceIndexes) warnings(local indexSet) (warnings []string) {
 	if s.isRefused {
 		warnings = append(warnings, refusedListWarning)

@@ -166,7 +166,8 @@ func (e *editor) choose(id uint32, candidates []Match) {
 	}
 }
 
-// wantsRedundantEdge reports whether a new node should get a neighbor that another one covers.
+// wantsRedundantEdge reports whether a new node should also be linked to a candidate that is nearer to one of its
+// chosen neighbors than to the node itself.
 func (e *editor) wantsRedundantEdge(id uint32) bool {
 	if e.FewEdges {
 		return e.isSparse(id)
