@@ -18,8 +18,20 @@ import (
 // DefinitionKind separates the names of different kinds of definition. Its values are stored, and must never change.
 type DefinitionKind byte
 
-// IndexDefinition is the kind of a search index, whose value is the result of schema.Index.Encode.
-const IndexDefinition DefinitionKind = 1
+// These are the kinds of definition, which package definitions interprets.
+const (
+	// IndexDefinition is a search index. Its value is the result of schema.Index.Encode.
+	IndexDefinition DefinitionKind = iota + 1
+	// PreviousIndexDefinition is the IndexDefinition from before FT.ALTER, which queries use until the altered index
+	// has been built.
+	PreviousIndexDefinition
+	// AliasDefinition is another name for an index. Its value is the index's name.
+	AliasDefinition
+	// SynonymDefinition holds synonyms of an index.
+	SynonymDefinition
+	// DictionaryDefinition holds words of a dictionary for spelling correction.
+	DictionaryDefinition
+)
 
 // MaxDefinitionBytes limits Definitions.Size.
 const MaxDefinitionBytes = 1 << 20
@@ -28,7 +40,7 @@ const MaxDefinitionBytes = 1 << 20
 const definitionOverheadBytes = 64
 
 // ErrDefinitionsTooLarge means that a table would exceed MaxDefinitionBytes.
-var ErrDefinitionsTooLarge = errors.New("the definitions of all indexes would exceed 1 MiB")
+var ErrDefinitionsTooLarge = errors.New("the schemas, aliases, synonyms and dictionaries would exceed 1 MiB")
 
 // Definitions is an immutable table of definitions. A nil table is empty and has generation 0.
 type Definitions struct {

@@ -166,7 +166,7 @@ func (q *query) finish(snapshot txn.Version) (rows []string, err error) {
 	def, _ := q.Definition()
 	x := map[bool]string{false: "x", true: "$.x"}[def.OnJSON]
 	args := bytes.Split([]byte("FT.SEARCH|i|@n:[0 4]|RETURN|2|n|"+x+"|LIMIT|0|9999|TIMEOUT|0"), []byte("|"))
-	q.call, err = call.ParseSearch(def, args, false)
+	q.call, err = call.ParseSearch(def, args, call.Env{})
 	if err != nil {
 		return nil, err
 	}

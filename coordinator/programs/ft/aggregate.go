@@ -55,8 +55,8 @@ func aggregate(t *saga.Tx) {
 		t.Mode().RestartIfInterleaved()
 		t.Mode().RestartIfOnEventLoop()
 	}
-	runQueryWith(t, func(def *schema.Index, args [][]byte, resp3 bool) (call.Call, error) {
-		c, err := pipeline.ParseAggregate(def, args, resp3)
+	runQueryWith(t, func(def *schema.Index, args [][]byte, env call.Env) (call.Call, error) {
+		c, err := pipeline.ParseAggregate(def, args, env)
 		if a, ok := c.(*pipeline.Aggregate); ok && a.Cursor != nil {
 			return withCursor{a, t, def}, nil
 		}

@@ -160,7 +160,7 @@ func (q *query) prepare(def *schema.Index) (c call.Call, err error) {
 	if err := CheckRead(q.t, def); err != nil || q.parse == nil {
 		return nil, err
 	}
-	return q.parse(def, q.t.Args, q.t.Out.Proto == reply.RESP3)
+	return q.parse(def, q.t.Args, call.Env{RESP3: q.t.Out.Proto == reply.RESP3})
 }
 
 // Elapsed implements call.Parts.

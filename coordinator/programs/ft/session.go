@@ -111,7 +111,7 @@ func (q *nodeQuery) plan(req *beginRequest, args [][]byte, p *pinned) error {
 		}
 	}
 	def, _ := q.search.Definition()
-	c, err := parse(def, args, req.resp3)
+	c, err := parse(def, args, call.Env{RESP3: req.resp3})
 	if err != nil {
 		return err
 	}

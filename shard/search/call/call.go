@@ -17,7 +17,12 @@ import (
 
 // Parser parses a whole command, which has at least the arguments that its arity requires. It runs on the coordinator
 // and on each other node. The Call may refer to args.
-type Parser func(def *schema.Index, args [][]byte, resp3 bool) (Call, error)
+type Parser func(def *schema.Index, args [][]byte, env Env) (Call, error)
+
+// Env holds what the meaning of a command depends on, apart from its arguments and its index. It is equal on all nodes.
+type Env struct {
+	RESP3 bool
+}
 
 // Call is a parsed command. It is immutable, because the driver can abandon an attempt and start another.
 type Call interface {

@@ -32,8 +32,8 @@ type searchParser struct {
 }
 
 // ParseSearch is the Parser of FT.SEARCH.
-func ParseSearch(def *schema.Index, args [][]byte, resp3 bool) (Call, error) {
-	q := &search{options: NewOptions(def), resp3: resp3, limit: defaultLimit, withContent: true, returnsAll: true}
+func ParseSearch(def *schema.Index, args [][]byte, env Env) (Call, error) {
+	q := &search{options: NewOptions(def), resp3: env.RESP3, limit: defaultLimit, withContent: true, returnsAll: true}
 	p := searchParser{Scanner: option.Scanner{Args: args, Pos: queryPosition + 1}, search: q}
 	for p.Len() > 0 {
 		if err := p.option(p.Keyword()); err != nil {

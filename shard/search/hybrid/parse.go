@@ -43,7 +43,7 @@ type parser struct {
 }
 
 // Parse is the call.Parser of FT.HYBRID.
-func Parse(def *schema.Index, args [][]byte, _ bool) (call.Call, error) {
+func Parse(def *schema.Index, args [][]byte, _ call.Env) (call.Call, error) {
 	p := &parser{
 		Scanner: option.Scanner{Args: args, Pos: 2},
 		fusion:  fusion{weights: [...]float64{defaultAlpha, defaultBeta}, constant: defaultConstant},

@@ -40,7 +40,7 @@ type CursorOptions struct {
 }
 
 // ParseAggregate is a call.Parser, whose Call is an *Aggregate.
-func ParseAggregate(def *schema.Index, args [][]byte, _ bool) (_ call.Call, err error) {
+func ParseAggregate(def *schema.Index, args [][]byte, _ call.Env) (_ call.Call, err error) {
 	a, b := &Aggregate{options: call.NewOptions(def)}, NewBuilder(def)
 	for s := (&option.Scanner{Args: args, Pos: 3}); s.Len() > 0; {
 		if err := a.parseOption(b, s); err != nil {

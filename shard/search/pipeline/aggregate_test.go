@@ -228,7 +228,7 @@ func (p *fixedPage) Round([][]byte) ([][]byte, error) {
 
 func FuzzPage(f *testing.F) {
 	h := fruits(f, 1)
-	c, err := ParseAggregate(h.Def, calltest.Split(f, "FT.AGGREGATE i * LOAD * SORTBY 1 @n"), false)
+	c, err := ParseAggregate(h.Def, calltest.Split(f, "FT.AGGREGATE i * LOAD * SORTBY 1 @n"), call.Env{})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -108,7 +108,7 @@ func (h *Harness) Do(parse call.Parser, command string) string {
 
 // Run runs a whole command and returns its encoded reply.
 func (h *Harness) Run(parse call.Parser, args [][]byte) ([]byte, error) {
-	c, err := parse(h.Def, args, h.Resp3)
+	c, err := parse(h.Def, args, call.Env{RESP3: h.Resp3})
 	if err != nil {
 		return nil, err
 	}
