@@ -9,7 +9,7 @@ import (
 type ModuleSet uint8
 
 // loadableModules is in the order of the bits of a ModuleSet, which must never change.
-var loadableModules = []*ModuleSpec{JSONModule, BloomModule, TimeSeriesModule}
+var loadableModules = []*ModuleSpec{JSONModule, BloomModule, TimeSeriesModule, SearchModule}
 
 // AsSet returns the set that holds m. It is empty if m is nil or is compiled into Redis.
 func (m *ModuleSpec) AsSet() ModuleSet {
