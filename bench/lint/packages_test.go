@@ -52,6 +52,7 @@ var purePackages = []string{
 	"shard/locks",
 	"shard/search/call",
 	"shard/search/document",
+	"shard/search/explain",
 	"shard/search/expr",
 	"shard/search/hybrid",
 	"shard/search/index",

@@ -20,6 +20,7 @@ func TestExpensiveSearchesLeaveTheEventLoop(t *testing.T) {
 		startCommands(t, nodes[0], expandCommands(fill, ""))()
 		for _, query := range []string{
 			"FT.SEARCH i * RETURN" + load, "FT.AGGREGATE i * LOAD" + load,
+			"FT.PROFILE i SEARCH QUERY * RETURN" + load,
 			"FT.SEARCH i *=>[KNN_4000_@v_$p] RETURN" + load + vector + " DIALECT 2",
 			"FT.HYBRID i SEARCH * VSIM @v $p KNN 2 K 4000 COMBINE RRF 2 WINDOW 4000 LOAD" + load + vector,
 		} {
@@ -29,7 +30,7 @@ func TestExpensiveSearchesLeaveTheEventLoop(t *testing.T) {
 			eventually(t, "the query runs", func() bool { return !hasInfo(bystander, "number_of_uses :0") })
 			bystander.Expect("JSON.SET doc:0 $ 1", "+OK")
 			bystander.Expect("FT.DROPINDEX i", "+OK")
-			if got := c.Read(); !strings.Contains(got, "No such index") {
+			if got := c.Read(); !strings.Contains(strings.ToLower(got), "no such index") {
 				t.Fatalf("%s on %d nodes: got %.200s", query, size, got)
 			}
 

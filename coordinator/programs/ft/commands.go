@@ -15,6 +15,7 @@ var Commands = []saga.Command{
 	{Spec: &aggregateSpec, Run: aggregate, ReadsSnapshot: true},
 	{Spec: &infoSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &hybridSpec, Run: runQuery, ReadsSnapshot: true},
+	{Spec: &profileSpec, Run: profile, ReadsSnapshot: true},
 	{Spec: &nodeStepSpec},
 	{Spec: &getIndexesSpec, Run: getIndexes},
 	{Spec: &setIndexesSpec, Run: replyOK(setIndexes)},

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search"
 	"github.com/troupedb/troupe/shard/search/call"
+	"github.com/troupedb/troupe/shard/search/explain"
 	"github.com/troupedb/troupe/shard/search/hybrid"
 	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/pipeline"
@@ -25,6 +26,7 @@ import (
 // parsers holds the parser of each command that is a call.Call, for the nodes that are sent such a command.
 var parsers = map[string]call.Parser{
 	searchSpec.Name:    call.ParseSearch,
+	profileSpec.Name:   explain.ParseProfile,
 	hybridSpec.Name:    hybrid.Parse,
 	aggregateSpec.Name: pipeline.ParseAggregate,
 }
@@ -152,15 +154,15 @@ func (q *query) lockAllKeys() {
 // is nil for FT.INFO.
 func (q *query) prepare(def *schema.Index) (c call.Call, err error) {
 	switch {
-	case def == nil && q.parse == nil:
-		return nil, option.Errorf("%s: no such index", q.target.Index)
-	case def == nil:
+	case def == nil && slices.Contains([]string{searchSpec.Name, aggregateSpec.Name, hybridSpec.Name}, q.t.Cmd.Name):
 		return nil, option.Errorf("No such index %s", q.target.Index)
+	case def == nil:
+		return nil, option.Errorf("%s: no such index", q.target.Index)
 	}
 	if err := CheckRead(q.t, def); err != nil || q.parse == nil {
 		return nil, err
 	}
-	return q.parse(def, q.t.Args, call.Env{RESP3: q.t.Out.Proto == reply.RESP3})
+	return q.parse(def, q.t.Args, call.Env{RESP3: q.t.Out.Proto == reply.RESP3, Host: host{q.t.Env()}})
 }
 
 // Elapsed implements call.Parts.

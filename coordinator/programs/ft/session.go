@@ -23,6 +23,7 @@ type session struct {
 
 // nodeQuery is a node's share of one query.
 type nodeQuery struct {
+	host   host
 	search *search.Search
 	call   call.Call   // nil unless the query has been planned
 	server call.Server // nil until the snapshot has arrived
@@ -76,7 +77,7 @@ func (s *session) begin(id string, request []byte, args [][]byte) ([]byte, error
 		Index: string(args[1]), Era: req.era, Locked: req.locked, Batched: req.batched,
 		InfoOnly: parsers[req.command] == nil,
 	}
-	q := &nodeQuery{search: s.env.Shards.Search.NewSearch(s.attempt, target)}
+	q := &nodeQuery{host: host{s.env}, search: s.env.Shards.Search.NewSearch(s.attempt, target)}
 	s.queries[id] = q
 	err = q.search.Begin()
 	p := pinned{snapshot: snapshot{version: q.search.Version(), now: s.env.Clock.UnixMilli()}}
@@ -111,7 +112,7 @@ func (q *nodeQuery) plan(req *beginRequest, args [][]byte, p *pinned) error {
 		}
 	}
 	def, _ := q.search.Definition()
-	c, err := parse(def, args, call.Env{RESP3: req.resp3})
+	c, err := parse(def, args, call.Env{RESP3: req.resp3, Host: q.host})
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,13 @@ type Parser func(def *schema.Index, args [][]byte, env Env) (Call, error)
 // Env holds what the meaning of a command depends on, apart from its arguments and its index. It is equal on all nodes.
 type Env struct {
 	RESP3 bool
+	Host  Host // the exception, which only FT.PROFILE uses
+}
+
+// Host is the node that parses a command.
+type Host interface {
+	work.Clock
+	Name() string
 }
 
 // Call is a parsed command. It is immutable, because the driver can abandon an attempt and start another.

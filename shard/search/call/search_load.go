@@ -29,6 +29,7 @@ type loader struct {
 
 // appendLoaded appends row.loaded for a hit, which is loader.count followed by loader.out.
 func (s *searchServer) appendLoaded(dst []byte, hit index.Hit, budget *work.Budget) ([]byte, error) {
+	defer budget.Begin("Loader").End(1)
 	if s.loader == nil {
 		s.loader = newLoader(s.search, s.reader.Now())
 	}

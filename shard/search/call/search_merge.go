@@ -98,6 +98,7 @@ func (m *merge) addPage(part int, list *listing, response []byte) error {
 
 // choose keeps only the rows of the reply, in their order.
 func (m *merge) choose() (err error) {
+	span := m.budget.Begin("Sorter")
 	if m.nearest != none {
 		m.rows, err = best(m.rows, m.options.Request.Query.KNN.K, compareDistances, m.budget)
 		if err != nil {
@@ -110,6 +111,7 @@ func (m *merge) choose() (err error) {
 	}
 	m.rows, err = best(m.rows, m.offset+m.limit, m.compare, m.budget)
 	m.rows = m.rows[min(m.offset, len(m.rows)):]
+	span.End(len(m.rows))
 	return err
 }
 

@@ -100,7 +100,9 @@ func (s *searchServer) chooseRows(hits []index.Hit, budget *work.Budget) (err er
 	for batch := range slices.Chunk(hits, max(wanted, minBatchRows)) {
 		err = s.addRows(batch, budget)
 		if err == nil && s.options.Request.Order.By == index.Unordered {
+			span, before := budget.Begin("Sorter"), len(s.rows)-len(batch)
 			s.rows, err = best(s.rows, wanted, s.compare, budget)
+			span.End(len(s.rows) - before)
 			s.recount()
 		}
 		if err != nil {
@@ -165,6 +167,7 @@ func (s *searchServer) readSortKeys(rows []row, budget *work.Budget) error {
 }
 
 func (s *searchServer) loadSortKeys(rows []row, budget *work.Budget) (err error) {
+	defer budget.Begin("Sort Key Loader").End(len(rows))
 	var key *index.Value
 	var spent int
 	load := func(doc document.Document) error {

@@ -48,7 +48,9 @@ func (h *hybrid) Coordinate(parts call.Parts, budget *work.Budget, out *reply.Wr
 	if err != nil {
 		return err
 	}
+	span := budget.Begin("Hybrid Merger")
 	candidates, err = h.fuse(candidates, budget)
+	span.End(len(candidates))
 	if err != nil {
 		return err
 	}
@@ -73,8 +75,17 @@ func (h *hybrid) completeRow(c *candidate) pipeline.Row {
 	return c.row
 }
 
+// write writes the reply. FT.PROFILE adds a last entry to it, which has no name in RESP2.
 func write(out *reply.Writer, result *pipeline.Result, elapsed time.Duration, budget *work.Budget) error {
-	out.Map(4)
+	const entries = 4
+	switch {
+	case budget.Profile() == nil:
+		out.Map(entries)
+	case out.Resp3():
+		out.Map(entries + 1)
+	default:
+		out.Array(2*entries + 1)
+	}
 	out.Simple("total_results")
 	out.Int(int64(result.Total))
 	out.Simple("results")

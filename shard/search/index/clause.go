@@ -41,9 +41,16 @@ const (
 func (s *search) compile(n *query.Node, fields fieldSet) clause {
 	s.reserve(clauseBytes)
 	s.spend(clauseWork)
-	if s.err != nil {
+	switch {
+	case s.err != nil:
 		return &union{}
+	case s.profile != nil:
+		return s.compileProfiled(n, fields)
 	}
+	return s.compileWeighted(n, fields)
+}
+
+func (s *search) compileWeighted(n *query.Node, fields fieldSet) clause {
 	c := s.compileUnweighted(n, s.restrict(fields, n.TextFields))
 	if n.Weight == 1 {
 		return c
@@ -230,6 +237,8 @@ func documentsWith(c clause) (n int) {
 	case *wordClause:
 		return c.documents
 	case *weighted:
+		return documentsWith(c.clause)
+	case *profiled:
 		return documentsWith(c.clause)
 	case *intersection:
 		return documentsWith(c.children[0]) / len(c.children)

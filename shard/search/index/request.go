@@ -72,6 +72,8 @@ type Result struct {
 	Total int // the number of matches
 	Hits  []Hit
 	IDs   []ID // see Request.OnlyIDs
+	// Profile is nil unless the budget has a profile.
+	Profile *ClauseProfile
 }
 
 // Hit is an entry that matches a query.

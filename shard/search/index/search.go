@@ -28,19 +28,26 @@ type search struct {
 	termSets      []*termSet // those that scores depend on
 	vectorClauses []*vectorClause
 	readsNumbers  bool
+	profile       *ClauseProfile // of the clause that is being compiled, or nil without a profile
 	positionStack
 }
 
 func (x *Index) newSearch(req *Request, view View, sc scoring, budget *work.Budget) *search {
 	s := &search{Index: x, request: req, view: view, scoring: sc, budget: budget}
-	s.root = s.compile(req.Query.Root, x.restrict(x.allFields, req.InFields))
+	s.compileRoot()
 	return s
+}
+
+func (s *search) compileRoot() {
+	s.root = s.compile(s.request.Query.Root, s.restrict(s.allFields, s.request.InFields))
 }
 
 // Match runs a request. stats is the sum of its Statistics on all indexes that share the documents.
 func (x *Index) Match(req *Request, view View, stats Statistics, budget *work.Budget) (Result, error) {
+	if budget.Profile() != nil {
+		return x.matchProfiled(req, view, stats, budget)
+	}
 	s := x.newSearch(req, view, newScoring(req, stats), budget)
-	s.reserve(height(req.Query.Root) * x.entries.bitmapBytes()) // Each level of the query keeps a bitmap.
 	result := s.rank(s.applyKNN(s.candidates()))
 	if s.err != nil {
 		return Result{}, s.err
@@ -58,6 +65,7 @@ func height(n *query.Node) int {
 
 // candidates returns entries that include all matches of the root, and whether they include nothing else.
 func (s *search) candidates() (set *roaring.Bitmap, exact bool) {
+	s.reserve(height(s.request.Query.Root) * s.entries.bitmapBytes()) // Each level of the query keeps a bitmap.
 	set, exact = s.root.candidates(s, s.view.Entries)
 	if first, ok := s.expiries.Min(); ok && first.value <= float64(s.view.Now) {
 		set = s.applyExpiry(set)

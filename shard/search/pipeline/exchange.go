@@ -49,7 +49,8 @@ func (s *server) Serve(_ []byte, budget *work.Budget) (page []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		s.hits, s.ids, s.run.total, s.rows = result.Hits, result.IDs, result.Total, s.run.chain(s.next, s.onNodes)
+		s.hits, s.ids, s.run.total = result.Hits, result.IDs, result.Total
+		s.rows = s.run.chain(s.run.profile("Loader", s.next), s.onNodes)
 	}
 	for len(page) < call.PageBytes {
 		row, err := s.rows()
@@ -147,7 +148,7 @@ func (a *Aggregate) merge(r *run, parts call.Parts) stream {
 	for i := range m.feeds {
 		m.feeds[i].head = make(Row, a.sentWidth)
 	}
-	return m.next
+	return r.profile("Merger", m.next)
 }
 
 func (m *merger) next() (Row, error) {

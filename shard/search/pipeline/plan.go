@@ -27,6 +27,8 @@ type stage interface {
 	// bind resolves the properties that the stage reads, and defines those that it writes.
 	bind(b *Builder) error
 	open(r *run, in stream) stream
+	// profileName returns the name that FT.PROFILE shows.
+	profileName() string
 }
 
 // Plan is a compiled pipeline. It is immutable.
@@ -64,7 +66,7 @@ func newRun(budget *work.Budget) *run { return &run{Evaluator: expr.Evaluator{Bu
 
 func (r *run) chain(rows stream, stages []stage) stream {
 	for _, s := range stages {
-		rows = s.open(r, rows)
+		rows = r.profile(s.profileName(), s.open(r, rows))
 	}
 	return rows
 }

@@ -107,6 +107,7 @@ func (p *Plan) NewLoader(reader call.Reader) *Loader {
 
 // Load returns the row for a hit, which is valid until the next call.
 func (l *Loader) Load(hit index.Hit, budget *work.Budget) (Row, error) {
+	defer budget.Begin("Loader").End(1)
 	l.batch = append(l.batch[:0], hit)
 	if len(l.columns) > 0 {
 		if err := l.reader.Inspect(l.onIndex); err != nil {

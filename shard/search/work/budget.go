@@ -17,6 +17,7 @@ type Supervisor interface {
 // Budget counts the work of one computation. It is not safe for concurrent use. A nil Budget is unlimited.
 type Budget struct {
 	Supervisor Supervisor
+	profile    *Profile
 	spent      int // since the last pause
 }
 

@@ -108,7 +108,7 @@ func (h *Harness) Do(parse call.Parser, command string) string {
 
 // Run runs a whole command and returns its encoded reply.
 func (h *Harness) Run(parse call.Parser, args [][]byte) ([]byte, error) {
-	c, err := parse(h.Def, args, call.Env{RESP3: h.Resp3})
+	c, err := parse(h.Def, args, call.Env{RESP3: h.Resp3, Host: host{}})
 	if err != nil {
 		return nil, err
 	}
@@ -141,6 +141,12 @@ func (h *Harness) Start(c call.Call) (call.Parts, error) {
 	}
 	return a, nil
 }
+
+// host implements call.Host with a clock that stands still.
+type host struct{}
+
+func (host) Elapsed() time.Duration { return 0 }
+func (host) Name() string           { return "n1" }
 
 // attempt implements call.Parts.
 type attempt struct {
