@@ -75,6 +75,9 @@ func createGroup(key, name string) []string {
 }
 
 var shapes = []shape{
+	{"suggestions", 8, 200, 0, func(key string, i, size int) [][]string {
+		return [][]string{{"FT.SUGADD", key, element(i, size), "1", "PAYLOAD", element(i, size)}}
+	}},
 	{"small strings", 16, 200, 1, batch("SET", 1, member)},
 	{"volatile strings", 16, 200, 1, func(key string, i, size int) [][]string {
 		return [][]string{{"SET", key, element(i, size), "EX", "1000"}}

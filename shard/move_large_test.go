@@ -109,6 +109,12 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 				{"GET", "other"},
 			}[i%3]
 		}, 3},
+		{"suggestions", func(from, to int) []string {
+			return []string{"FT.SUGADD", "big", elementName(from), "1", "PAYLOAD", strings.Repeat("payload", to-from)}
+		}, func(m *shardFixture, i int) []string {
+			name := elementName(500 * m.rand.Intn(elementCount/500))
+			return [][]string{{"FT.SUGDEL", "big", name}, {"FT.SUGADD", "big", name, "2"}, {"GET", "other"}}[i%3]
+		}, 3},
 		{"string", func(from, to int) []string {
 			return []string{"APPEND", "big", strings.Repeat("0123456789", to-from)}
 		}, func(m *shardFixture, i int) []string {

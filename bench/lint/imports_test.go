@@ -47,7 +47,8 @@ var allowedImporters = map[string][]string{
 	"github.com/x448/float16":                 {"shard/data/vector"},
 	"github.com/zeebo/xxh3": {
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
-		"shard/types/vectorset", "shard/data/centroid", "coordinator/batch", "coordinator/programs",
+		"shard/types/suggestion", "shard/types/vectorset", "shard/data/centroid", "coordinator/batch",
+		"coordinator/programs",
 	},
 	"go.etcd.io/raft/v3": {"coordinator/cluster/consensus"},
 	"golang.org/x/sync":  {"shard/storage/archive", "gateway/backup/archiver"},
@@ -56,7 +57,7 @@ var allowedImporters = map[string][]string{
 		"gateway/node/stats", "bench/load", "bench/terminal/terminaltest",
 	},
 	"golang.org/x/term":          {"bench/terminal"},
-	"golang.org/x/text":          {"shard/search"},
+	"golang.org/x/text":          {"shard/data/completion", "shard/search"},
 	"google.golang.org/protobuf": {"proto", "coordinator/cluster/consensus"},
 	"pgregory.net/rapid":         {},
 }

@@ -88,6 +88,7 @@ var purePackages = []string{
 	"shard/types/sort",
 	"shard/types/str",
 	"shard/types/stream",
+	"shard/types/suggestion",
 	"shard/types/tdigest",
 	"shard/types/timeseries",
 	"shard/types/topk",

@@ -82,6 +82,26 @@ func TestConsoleShowsSketches(t *testing.T) {
 	page.awaitText(".keys tbody tr:only-child", "t-digest")
 }
 
+func TestConsoleShowsSuggestions(t *testing.T) {
+	t.Parallel()
+	a := startCluster(t, 1).nodes[0]
+	a.mustRun("FT.SUGADD fruit fig 4 PAYLOAD sweet", "FT.SUGADD fruit pêche 3")
+	page := openTab(t, a.consoleURL())
+	page.click("#lock", "Read-only")
+	page.showKey("fruit", "fig\t2\tsweet")
+	page.submit("[name$=set]", "pear")
+	page.awaitText(".key-value", "3 suggestions")
+	page.submit("[name=Prefix]", "P")
+	page.awaitText(".key-value", "pear\t0.5")
+	for _, width := range []int64{390, 1440} {
+		page.do(chromedp.EmulateViewport(width, 900))
+		page.checkLayout(fmt.Sprint("suggestions-", width))
+	}
+	page.submit("[name$=delete]", "pêche")
+	page.click("dialog button", "Delete suggestion")
+	page.awaitText(".key-value", "2 suggestions")
+}
+
 func TestConsoleDrawsTimeSeries(t *testing.T) {
 	t.Parallel()
 	a := startCluster(t, 1).nodes[0]

@@ -148,7 +148,8 @@ func TestMigrationUsesEveryWrite(t *testing.T) {
 		"vadd": true, "vrem": true, "vsetattr": true,
 		"bf.loadchunk": true, "cf.loadchunk": true, // copyFilter uses them.
 	}
-	for _, f := range append([]feature{{writes: moduleWrites + "|" + seriesWrites + "|" + searchWrites}}, features...) {
+	modules := strings.Join([]string{moduleWrites, seriesWrites, searchWrites, suggestionWrites}, "|")
+	for _, f := range append([]feature{{writes: modules}}, features...) {
 		for _, template := range f.templates() {
 			for line := range strings.SplitSeq(strings.ToLower(template), ";") {
 				words := append(strings.Fields(line), "")

@@ -97,6 +97,7 @@ var moduleReads = map[string]string{
 	"TopK-TYPE": "TOPK.INFO @|TOPK.LIST @ WITHCOUNT|TOPK.COUNT @ a b c absent",
 	"TDIS-TYPE": "TDIGEST.BYRANK @ 0 1 2 3 4 5",
 	"TSDB-TYPE": "TS.RANGE @ - +|TS.GET @ LATEST",
+	"trietype0": "FT.SUGLEN @|FT.SUGGET @ p WITHSCORES WITHPAYLOADS MAX 100000",
 }
 
 // readModules is like readAll for the types of moduleReads.
@@ -126,6 +127,8 @@ func TestModuleTypesSurvive(t *testing.T) {
 		"--backup-interval", "200ms")
 	a := c.nodes[0]
 	writeModules(t, a.addr(), moduleValues+"|"+moduleWrites+"|"+seriesValues+"|"+seriesWrites)
+	fillSuggestions(t, a.addr())
+	writeModules(t, a.addr(), suggestionWrites)
 	copyFilter(t, a.addr(), "CF", "cuckoo")
 	fillLargeModules(t, a.addr())
 	want := readModules(t, a.addr())
@@ -237,7 +240,7 @@ func TestDownstreamLacksModule(t *testing.T) {
 	t.Parallel()
 	for write, module := range map[string]string{
 		"JSON.SET k $ 1": "ReJSON", "JSON.MSET k $ 1 other $ 2": "ReJSON", "BF.ADD k a": "bf",
-		"TS.ADD k 1 1": "timeseries",
+		"TS.ADD k 1 1": "timeseries", "FT.SUGADD k a 1": "search",
 	} {
 		t.Run(write, func(t *testing.T) {
 			t.Parallel()

@@ -44,6 +44,7 @@ func TestLimitsUndoTheWholeCall(t *testing.T) {
 		"for i = 1, 2000 do call('SETRANGE', k, 0, s) end":                  memory,
 		"call('RPUSH', k, s) for i = 1, 2000 do call('LSET', k, 0, s) end":  memory,
 		"call('SET', k, s) for i = 1, 2000 do call('COPY', k, k .. i) end":  memory,
+		"for i = 1, 2000 do call('FT.SUGADD', k, i, 1, 'PAYLOAD', s) end":   memory,
 		"call('SETRANGE', k, 1e8, 'x')":                                     memory,
 		"pcall(string.rep, s, 280)":                                         "a script may use 64 MiB",
 		"call('SADD', k, 1) call('SSCAN', k, 0, 'MATCH', '*?' .. s .. '?')": "pattern is too complex",

@@ -46,6 +46,7 @@ var expensiveCommands = map[string][]string{
 	"CMSk-TYPE": {"CMS.INITBYDIM K 10 1000", "CMS.INCRBY K x100 # 1", "CMS.QUERY K x100 #"},
 	"TopK-TYPE": {"TOPK.RESERVE K 10 10 1000 0.9", "TOPK.ADD K x100 #", "TOPK.COUNT K x100 #"},
 	"TDIS-TYPE": {"TDIGEST.CREATE K COMPRESSION 1000", "TDIGEST.ADD K x16000 #"},
+	"trietype0": {"x40000 FT.SUGADD K s# 1", "FT.SUGGET K s MAX 40000", "FT.SUGGET K x FUZZY MAX 40000"},
 	"TSDB-TYPE": {
 		"x27000 TS.ADD K # nan CHUNK_SIZE 48 UNCOMPRESSED", "~TSINFO K 1 DEBUG",
 		rangeStep("0 0 AGGREGATION twa 1 EMPTY", 0), rangeStep("0 0 AGGREGATION twa 1", timeseries.Reverse),

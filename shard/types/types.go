@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/troupedb/troupe/shard/types/str"
 	"github.com/troupedb/troupe/shard/types/stream"
+	"github.com/troupedb/troupe/shard/types/suggestion"
 	"github.com/troupedb/troupe/shard/types/tdigest"
 	"github.com/troupedb/troupe/shard/types/timeseries"
 	"github.com/troupedb/troupe/shard/types/topk"
@@ -41,6 +42,7 @@ var byKind = [keyspace.MaxKinds]*datatype.Descriptor{
 	topk.Kind:          &topk.Type,
 	tdigest.Kind:       &tdigest.Type,
 	timeseries.Kind:    &timeseries.Type,
+	suggestion.Kind:    &suggestion.Type,
 }
 
 // Of returns the type of the values of the given kind, or nil if there is none.

@@ -76,7 +76,7 @@ var probeKinds = map[string]probeKind{
 	"string": probeString, "list": probeList, "set": probeSet, "hash": probeHash, "zset": probeSortedSet,
 	"stream": probeStream, "array": probeArray, "vectorset": probeVectorSet,
 	typeJSON: probeSize, typeBloom: probeSize, typeCuckoo: probeSize, typeCountMin: probeSize, typeTopK: probeSize,
-	typeTDigest: probeSize, typeSeries: probeSeries,
+	typeTDigest: probeSize, typeSeries: probeSeries, typeSuggestions: probeSize,
 }
 
 // probe is one bounded read of a key. The source and the cluster must return the same result for it.

@@ -65,6 +65,10 @@ var moduleReaders = map[string]moduleReader{
 		},
 		same: sameTDigest,
 	},
+	typeSuggestions: { // Only DUMP shows the scores as they are stored.
+		requests: func(key, _ string) []request { return []request{{"DUMP", key}} },
+		same:     sameSuggestions,
+	},
 }
 
 // filterReader compares every byte of a filter. DEBUG covers an empty cuckoo filter, which has no chunks.

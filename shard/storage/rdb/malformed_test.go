@@ -162,7 +162,7 @@ func FuzzPayload(f *testing.F) {
 	h := enginetest.New(f, shard.Commands())
 	for _, line := range []string{"SET s abcabcabcabcabcabcabcabcabc", "SET i 7", "RPUSH l a 1 b", "HSET h a 1 b 2",
 		"SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b", "ARRING r 9 a 1 2.5 abcdefgh",
-		"VADD v REDUCE 1 VALUES 2 1 2 a SETATTR {}", "VADD v REDUCE 1 VALUES 2 3 4 b"} {
+		"VADD v REDUCE 1 VALUES 2 1 2 a SETATTR {}", "VADD v REDUCE 1 VALUES 2 3 4 b", "FT.SUGADD g a 1 PAYLOAD p"} {
 		h.Do(line)
 		key := strings.Fields(line)[1]
 		value, _ := new(rdb.Encoder).Value(nil, h.Engine.KS, h.Record(key))

@@ -405,6 +405,8 @@ const replayAdvice = `The difference can return if the source's clients use one 
   ZREMRANGEBYLEX, and ZRANGESTORE with BYLEX, if scores are not all equal
   GEOSEARCHSTORE, and GEORADIUS and GEORADIUSBYMEMBER with STORE or STOREDIST, by the rounding of distances
   VADD to a set that was created with REDUCE, by the rounding of vectors
+  FT.SUGADD and FT.SUGDEL of a string with invalid UTF-8, a zero byte or a character above U+FFFF, such as an emoji
+  FT.SUGADD without a payload, of a string that had one before FT.SUGDEL
   BF.* and CF.*, if the settings bf-* and cf-* differ, and CF.LOADCHUNK, whose data Redis does not replicate
   JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY in an array of floats, by rounding
   JSON.*, with repeated or nested matches, with some filters, or if the command fails partway

@@ -12,6 +12,7 @@ import { confirmEdit, edit, read, readReplies, valueOf, withShrinkingCount } fro
 import { SERIES, Series } from './key-series.js'
 import { SKETCHES, Sketch } from './key-sketches.js'
 import { ConsumerGroups } from './key-streams.js'
+import { SUGGESTIONS, Suggestions } from './key-suggestions.js'
 import { COLLECTIONS, COORDINATES, TTLForm } from './key-types.js'
 import { guarded, mayDiscard } from './unsaved.js'
 import { MAX_VALUE_BYTES } from './value-formats.js'
@@ -21,7 +22,7 @@ const PAGE_BYTES = 4 << 20 // A page has fewer elements if their average size wo
 
 export const TYPES = {
   string: { sizeCommand: 'STRLEN', unit: ['byte'] }, ...COLLECTIONS, 'ReJSON-RL': { label: 'JSON' }, ...SKETCHES,
-  'TSDB-TYPE': SERIES,
+  'TSDB-TYPE': SERIES, trietype0: SUGGESTIONS,
 }
 
 // typeLabel returns the name under which a reply of TYPE is shown.
@@ -193,6 +194,7 @@ const VIEWS = {
   stream: { Entries: Elements, 'Consumer groups': ConsumerGroups },
   'ReJSON-RL': { Document },
   'TSDB-TYPE': { Series },
+  trietype0: { Suggestions },
   ...Object.fromEntries(Object.keys(SKETCHES).map(type => [type, { Sketch }])),
 }
 
