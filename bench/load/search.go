@@ -98,14 +98,20 @@ func (r *run) runSearch(ctx context.Context, suite search.Suite) (err error) {
 
 // buildIndex writes the documents before it creates their index, so that the footprint is that of the index alone.
 func (r *run) buildIndex(ctx context.Context, s *side, x *search.Index, label string) (f report.Footprint, err error) {
-	if _, err := r.measureRound(ctx, s, x.Writer(1), workload.Workload{}, drive.Limit{}, "writing to"); err != nil {
-		return f, err
+	write := func() error {
+		_, err := r.measureRound(ctx, s, x.Writer(1), workload.Workload{}, drive.Limit{}, "writing to")
+		return err
 	}
-	if err := r.measureBefore(ctx, s, &f, label); err != nil {
-		return f, err
+	baseline := func() error { return r.measureBefore(ctx, s, &f, label) }
+	index := func() error { return r.progress.during(label+": indexing", func() error { return x.Create(ctx) }) }
+	steps := []func() error{write, baseline, index}
+	if x.IsDictionary() { // It is its own index.
+		steps = []func() error{baseline, write}
 	}
-	if err := r.progress.during(label+": indexing", func() error { return x.Create(ctx) }); err != nil {
-		return f, err
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return f, err
+		}
 	}
 	err = r.measureAfter(ctx, s, &f, label)
 	return f, err

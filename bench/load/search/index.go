@@ -66,8 +66,14 @@ func do(conn *client.Conn, args ...string) (client.Value, error) {
 	return v, nil
 }
 
+// IsDictionary reports whether the corpus is a suggestion dictionary, for which Create has nothing to do.
+func (x *Index) IsDictionary() bool { return x.corpus.schema == "" }
+
 // Create creates the index, and waits until it has the documents that have been written.
 func (x *Index) Create(ctx context.Context) error {
+	if x.IsDictionary() {
+		return nil
+	}
 	args := []string{"FT.CREATE", indexName, "PREFIX", "1", keyPrefix, "SCHEMA"}
 	if _, err := do(x.conns[0], append(args, strings.Fields(x.corpus.schema)...)...); err != nil {
 		return err
@@ -186,6 +192,10 @@ func (x *Index) Evaluate(ctx context.Context, workload string) (matches, recall 
 		v, err := do(x.conns[0], q.args...)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return 0, 0, err
+		}
+		if x.IsDictionary() {
+			total += len(v.Elems)
+			continue
 		}
 		if len(v.Elems) == 0 || v.Elems[0].Kind != client.Int {
 			return 0, 0, fmt.Errorf("unexpected reply to %s: %s", q.args[0], v.Format())

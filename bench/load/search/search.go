@@ -37,13 +37,14 @@ func Suites() []Suite {
 	return []Suite{
 		{"text", []string{oneTag, twoWords, commonWord, sortedRange, groupBy}, "FT-HSET", loadText},
 		{"vector", []string{nearestEF10, nearestEF40, nearestFiltered}, "FT-HSET-VEC", loadVectors},
+		{"suggest", []string{shortPrefix, longPrefix, fuzzyPrefix}, "FT-SUGADD", loadSuggestions},
 	}
 }
 
 // Corpus holds the commands of a suite.
 type Corpus struct {
-	schema    string
-	documents [][]string // HSET commands
+	schema    string     // empty for a suggestion dictionary
+	documents [][]string // HSET or FT.SUGADD commands
 	queries   map[string][]query
 }
 
