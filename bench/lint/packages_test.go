@@ -54,6 +54,7 @@ var purePackages = []string{
 	"shard/search/document",
 	"shard/search/explain",
 	"shard/search/expr",
+	"shard/search/highlight",
 	"shard/search/hybrid",
 	"shard/search/index",
 	"shard/search/nearest",

@@ -35,7 +35,7 @@ type Suite struct {
 // Suites returns all suites, in the order in which they run.
 func Suites() []Suite {
 	return []Suite{
-		{"text", []string{oneTag, twoWords, commonWord, sortedRange, groupBy}, "FT-HSET", loadText},
+		{"text", []string{oneTag, twoWords, commonWord, highlighted, sortedRange, groupBy}, "FT-HSET", loadText},
 		{"vector", []string{nearestEF10, nearestEF40, nearestFiltered}, "FT-HSET-VEC", loadVectors},
 		{"suggest", []string{shortPrefix, longPrefix, fuzzyPrefix}, "FT-SUGADD", loadSuggestions},
 	}

@@ -16,6 +16,7 @@ const (
 	oneTag      = "FT-TAG"
 	twoWords    = "FT-WORDS"
 	commonWord  = "FT-COMMON"
+	highlighted = "FT-HIGHLIGHT"
 	sortedRange = "FT-RANGE"
 	groupBy     = "FT-GROUPBY"
 )
@@ -63,6 +64,7 @@ func textCorpus(all []definition, r *rand.Rand) *Corpus {
 		d := all[r.IntN(len(all))]
 		add(oneTag, "@word:{$word}", "PARAMS 2 word "+d.word)
 		add(twoWords, firstWords(d.gloss, 2), "VERBATIM")
+		add(highlighted, firstWords(d.gloss, 2), "VERBATIM SUMMARIZE FIELDS 1 gloss HIGHLIGHT")
 		add(sortedRange, fmt.Sprintf("@offset:[%d %d]", d.offset, d.offset+rangeWidth), "SORTBY offset")
 	}
 	return c

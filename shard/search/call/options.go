@@ -66,8 +66,8 @@ func (o *Options) Parse(keyword string, s *option.Scanner) (known bool, err erro
 	case "BM25STD_TANH_FACTOR":
 		o.Request.TanhFactor, err = s.Int(1, maxTanhFactor)
 		err = option.Bad(keyword, err)
-	case "HIGHLIGHT", "SUMMARIZE", "EXPLAINSCORE":
-		err = option.Unsupported(keyword)
+	case "EXPLAINSCORE": // Only FT.SEARCH has WITHSCORES, and it handles this option itself.
+		err = errExplainScore
 	default:
 		return false, nil
 	}

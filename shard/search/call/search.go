@@ -18,7 +18,7 @@ type search struct {
 	resp3         bool
 	offset, limit int
 
-	withContent, withScores, withPayloads, withSortKeys bool
+	withContent, withScores, withPayloads, withSortKeys, explainsScores bool
 
 	// sortBy is nil if the rows are sorted by score.
 	sortBy     *property
@@ -28,6 +28,7 @@ type search struct {
 	// returned lists the properties of a row. If returnsAll is set, the rest of the document follows them.
 	returned   []property
 	returnsAll bool
+	styles     *styles // nil without HIGHLIGHT and SUMMARIZE
 }
 
 const (
@@ -49,7 +50,7 @@ func (q *search) Timeout() time.Duration     { return q.options.Timeout }
 func (q *search) NewServer(r Reader) Server  { return &searchServer{search: q, reader: r} }
 
 // needsDocuments reports whether the reply has more than what is needed to sort the rows.
-func (q *search) needsDocuments() bool { return q.withContent || q.withPayloads }
+func (q *search) needsDocuments() bool { return q.withContent || q.withPayloads || q.explainsScores }
 
 // row is a match. On the coordinator, its Hit has only the key and the score.
 type row struct {
@@ -59,7 +60,7 @@ type row struct {
 
 	// Only the coordinator uses these fields.
 	part, position int    // in the part's list
-	loaded         []byte // the encoded payload and properties; empty until they have arrived
+	loaded         []byte // the encoded explanation, payload and properties; empty until they have arrived
 }
 
 const rowBytes = int(unsafe.Sizeof(row{}))

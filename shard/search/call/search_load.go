@@ -21,10 +21,11 @@ type loader struct {
 	visit func(document.Document) error
 
 	// These fields describe the current row.
-	hit   index.Hit
-	out   reply.Writer // the payload, if it is wanted, followed by names and values
-	count int          // of the names
-	work  int          // see Document.Work
+	hit     index.Hit
+	out     reply.Writer // the explanation and the payload, if they are wanted, followed by names and values
+	content int          // the offset of the first name
+	count   int          // of the names
+	work    int          // see Document.Work
 }
 
 // appendLoaded appends row.loaded for a hit, which is loader.count followed by loader.out.
@@ -35,11 +36,23 @@ func (s *searchServer) appendLoaded(dst []byte, hit index.Hit, budget *work.Budg
 	}
 	l := s.loader
 	l.hit, l.out.Buf, l.count, l.work = hit, l.out.Buf[:countBytes], 0, 0
-	if err := l.load(s.reader); err != nil {
+	if err := s.encodeRow(budget); err != nil {
 		return nil, err
 	}
 	binary.LittleEndian.PutUint32(l.out.Buf, uint32(l.count))
 	return AppendBytes(dst, l.out.Buf), budget.Spend(loadWork + l.work + len(l.out.Buf)/bytesPerWork)
+}
+
+func (s *searchServer) encodeRow(budget *work.Budget) error {
+	if s.explainsScores {
+		if err := s.explainScore(budget); err != nil {
+			return err
+		}
+	}
+	if err := s.loader.load(s.reader); err != nil || s.styles == nil {
+		return err
+	}
+	return s.applyStyles(budget)
 }
 
 const countBytes = 4
@@ -56,7 +69,7 @@ func newLoader(q *search, now int64) *loader {
 // load encodes the current row. It does not visit the shard if the row has only its key and distances.
 func (l *loader) load(r Reader) error {
 	hasPath := func(p property) bool { return p.path != nil }
-	if l.returnsAll || l.withPayloads || slices.ContainsFunc(l.returned, hasPath) {
+	if l.withPayloads || l.withContent && (l.returnsAll || slices.ContainsFunc(l.returned, hasPath)) {
 		return r.Load(l.hit, l.visit)
 	}
 	return l.write(document.Document{})
@@ -67,6 +80,7 @@ func (l *loader) write(doc document.Document) error {
 	if err := l.writePayload(doc); err != nil || !l.withContent {
 		return err
 	}
+	l.content = len(l.out.Buf)
 	for i := range l.returned {
 		if err := l.writeProperty(doc, &l.returned[i]); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/highlight"
 	"github.com/troupedb/troupe/shard/search/index"
 	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/query"
@@ -29,6 +30,7 @@ type searchParser struct {
 	*search
 	returnList [][]byte
 	filters    []filter
+	highlights *highlight.Options // nil if there are none
 }
 
 // ParseSearch is the Parser of FT.SEARCH.
@@ -40,6 +42,9 @@ func ParseSearch(def *schema.Index, args [][]byte, env Env) (Call, error) {
 			return nil, err
 		}
 	}
+	if q.explainsScores && !q.withScores {
+		return nil, errExplainScore
+	}
 	if err := p.query(args[queryPosition]); err != nil {
 		return nil, err
 	}
@@ -47,6 +52,9 @@ func ParseSearch(def *schema.Index, args [][]byte, env Env) (Call, error) {
 		return nil, err
 	}
 	if err := p.resolveReturned(); err != nil {
+		return nil, err
+	}
+	if err := p.resolveStyles(); err != nil {
 		return nil, err
 	}
 	q.plan()
@@ -63,6 +71,10 @@ func (p *searchParser) option(keyword string) error {
 		p.withPayloads = true
 	case "WITHSORTKEYS":
 		p.withSortKeys = true
+	case "EXPLAINSCORE":
+		p.explainsScores = true
+	case "HIGHLIGHT", "SUMMARIZE":
+		return p.parseStyle(keyword)
 	case "LIMIT":
 		return p.parseLimit()
 	case "SORTBY":

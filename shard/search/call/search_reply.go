@@ -52,14 +52,12 @@ func (m *merge) writeRow(out *reply.Writer, r *row, width int) {
 		out.Map(width)
 	}
 	label(out, "id").BulkString(r.Key)
-	if m.withScores {
-		label(out, "score").Double(m.finalScore(r))
-	}
 	content := r.loaded[min(countBytes, len(r.loaded)):]
+	if m.withScores {
+		content = m.writeScore(label(out, "score"), r, content)
+	}
 	if m.withPayloads {
-		rest := reply.SkipValue(content)
-		label(out, "payload").Raw(content[:len(content)-len(rest)])
-		content = rest
+		content = copyValue(label(out, "payload"), content)
 	}
 	if m.withSortKeys {
 		writeSortKey(label(out, "sortkey"), r.sortKey)

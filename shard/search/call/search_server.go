@@ -31,7 +31,9 @@ type searchServer struct {
 	listed     int // the number of rows that have been sent
 	// The rows hold this many bytes, and the budget has been charged for their peak.
 	held, reserved int
-	loader         *loader // nil until the first load
+	loader         *loader      // nil until the first load
+	highlighter    *highlighter // likewise
+	details        index.Details
 }
 
 func (s *searchServer) Serve(request []byte, budget *work.Budget) ([]byte, error) {
@@ -84,6 +86,7 @@ func (s *searchServer) match(budget *work.Budget) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.details = result.Details
 	highest := 0.0
 	for _, hit := range result.Hits {
 		highest = max(highest, hit.Score)

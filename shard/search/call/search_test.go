@@ -134,7 +134,7 @@ func TestPathsShareOneLimitForEachDocument(t *testing.T) {
 func TestUnsupportedOptionsAreRefusedByName(t *testing.T) {
 	h := randomIndex(t, 1, 0)
 	for _, name := range []string{
-		"HIGHLIGHT", "SUMMARIZE", "EXPLAINSCORE", "DIALECT 3", "FORMAT EXPAND", "LANGUAGE chinese", "EXPANDER SYNONYM",
+		"DIALECT 3", "FORMAT EXPAND", "LANGUAGE chinese", "EXPANDER SYNONYM",
 	} {
 		if got := search(h, "* "+name); got != "-ERR "+name+" is not supported" {
 			t.Errorf("%s: got %s", name, got)

@@ -69,9 +69,10 @@ const (
 
 // Result is the outcome of a search.
 type Result struct {
-	Total int // the number of matches
-	Hits  []Hit
-	IDs   []ID // see Request.OnlyIDs
+	Total   int // the number of matches
+	Hits    []Hit
+	IDs     []ID // see Request.OnlyIDs
+	Details Details
 	// Profile is nil unless the budget has a profile.
 	Profile *ClauseProfile
 }

@@ -74,9 +74,13 @@ func (sc *scoring) rarity(key string) float64 {
 	if !sc.scorer.usesStatistics() {
 		return 1
 	}
-	having := max(float64(sc.stats.frequencies[key]), 1)
-	all := max(float64(sc.stats.Documents), having)
-	if sc.scorer.isStandardBM25() {
+	return sc.stats.rarity(key, sc.scorer)
+}
+
+func (s *Statistics) rarity(key string, scorer Scorer) float64 {
+	having := max(float64(s.frequencies[key]), 1)
+	all := max(float64(s.Documents), having)
+	if scorer.isStandardBM25() {
 		return math.Log(float64(1 + float32(all-having+0.5)/float32(having+0.5)))
 	}
 	return math.Logb(1 + (all+1)/having)

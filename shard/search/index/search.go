@@ -29,6 +29,7 @@ type search struct {
 	vectorClauses []*vectorClause
 	readsNumbers  bool
 	profile       *ClauseProfile // of the clause that is being compiled, or nil without a profile
+	matched       []*queryTerm   // reused by Details.Words
 	positionStack
 }
 

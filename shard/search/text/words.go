@@ -38,6 +38,26 @@ func AppendWord(dst, s []byte) (word, rest []byte) {
 	return dst, rest
 }
 
+// NextWord is like AppendWord for s[from:], but returns the bounds of the word in s. They are valid only if there is a
+// word.
+func NextWord(dst, s []byte, from int) (word []byte, start, end int) {
+	start, end = from, len(s)
+	for start < end && (separators[s[start]] || isControl(s[start])) {
+		start++
+	}
+	word, rest := AppendWord(dst, s[start:])
+	if rest != nil {
+		end -= len(rest) + 1
+	}
+	for end > start+1 && isControl(s[end-1]) && s[end-2] != '\\' {
+		end--
+	}
+	return word, start, end
+}
+
+// IsSeparator reports whether c ends a word, unless it is escaped.
+func IsSeparator(c byte) bool { return separators[c] }
+
 func isControl(c byte) bool { return c < ' ' || c == 0x7f }
 
 // IsStopWord reports whether a lower-case word is in a sorted list. A nil list stands for the default one.
