@@ -29,6 +29,8 @@ var allowedInfoDifferences = map[string]string{
 	"FT.CURSOR|READ":          "is a real subcommand, which transactions and scripts cannot run",
 	"FT.CREATE":               "declares its arity and its categories",
 	"FT.DROPINDEX":            "declares its arity",
+	"FT.EXPLAIN":              "declares its arity",
+	"FT.EXPLAINCLI":           "declares its arity",
 	"FT.PROFILE":              "declares its arity",
 	"FT.SEARCH":               "declares its arity",
 	"FT.INFO":                 "declares its arity",

@@ -15,6 +15,8 @@ var Commands = []saga.Command{
 	{Spec: &aggregateSpec, Run: aggregate, ReadsSnapshot: true},
 	{Spec: &infoSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &hybridSpec, Run: runQuery, ReadsSnapshot: true},
+	{Spec: &explainSpec, Run: runQuery, ReadsSnapshot: true},
+	{Spec: &explainCLISpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &profileSpec, Run: profile, ReadsSnapshot: true},
 	{Spec: &nodeStepSpec},
 	{Spec: &getIndexesSpec, Run: getIndexes},

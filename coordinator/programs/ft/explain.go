@@ -7,6 +7,28 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
+var (
+	explainSpec    = newExplainSpec("ft.explain", 946, "Returns the clauses of a query as text")
+	explainCLISpec = newExplainSpec("ft.explaincli", 947, "Returns the clauses of a query as a list of lines")
+)
+
+func newExplainSpec(name string, number uint16, summary string) command.Spec {
+	return command.Spec{
+		Name:       name,
+		Number:     number,
+		Group:      command.GroupModule,
+		Module:     command.SearchModule,
+		Since:      "1.0.0",
+		Summary:    summary,
+		Complexity: "O(N), where N is the size of the query",
+		Arity:      -3,
+		Flags:      command.ReadOnly | command.Module,
+		ACL:        command.CatSearch,
+		Route:      command.RouteBroadcast,
+		Args:       []command.Arg{stringArg("index"), stringArg("query"), optionArg("DIALECT", integerArg("dialect"))},
+	}
+}
+
 var profileSpec = command.Spec{
 	Name:       "ft.profile",
 	Number:     945,

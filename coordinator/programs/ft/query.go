@@ -25,10 +25,12 @@ import (
 
 // parsers holds the parser of each command that is a call.Call, for the nodes that are sent such a command.
 var parsers = map[string]call.Parser{
-	searchSpec.Name:    call.ParseSearch,
-	profileSpec.Name:   explain.ParseProfile,
-	hybridSpec.Name:    hybrid.Parse,
-	aggregateSpec.Name: pipeline.ParseAggregate,
+	searchSpec.Name:     call.ParseSearch,
+	explainSpec.Name:    explain.Parse,
+	explainCLISpec.Name: explain.ParseCLI,
+	profileSpec.Name:    explain.ParseProfile,
+	hybridSpec.Name:     hybrid.Parse,
+	aggregateSpec.Name:  pipeline.ParseAggregate,
 }
 
 const (

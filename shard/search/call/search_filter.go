@@ -69,7 +69,7 @@ func parseRange(s *option.Scanner, field string) (*query.Node, error) {
 	if err == nil && low > high {
 		err = option.Errorf("Invalid numeric range (min > max): @%s:[%f %f]", field, low, high)
 	}
-	node.Min, node.Max = first, last
+	node.Min, node.Max, node.OpenMin, node.OpenMax = first, last, first != low, last != high
 	return node, err
 }
 

@@ -15,7 +15,7 @@ type Details struct{ search *search }
 type Word struct {
 	Field  int // the position in the schema
 	Number int // of the earlier words in the field, apart from stop words
-	// Term numbers the distinct terms that the entry matches, from 0. The rarer that term is, the higher is Rarity.
+	// Term is equal for the words that match the same term of the query. The rarer that is, the higher is Rarity.
 	Term, Rarity int
 }
 
@@ -26,14 +26,20 @@ func (d Details) Words(buffer []Word, id ID, budget *work.Budget) ([]Word, error
 	s.budget, s.matched = budget, s.matched[:0]
 	s.collectTerms(s.root, e)
 	sortWithin(s, s.matched, func(a, b *queryTerm) int { return s.compareText(a.key, b.key) })
-	s.matched = slices.CompactFunc(s.matched, func(a, b *queryTerm) bool { return a.id == b.id })
-	starts := e.fieldStarts()
+	starts, next, key, seen := e.fieldStarts(), Word{}, "", map[termID]bool{}
 	s.spend(len(e.tokens) / tokensPerUnit)
 	for i := 0; i < len(s.matched) && s.err == nil; i++ {
-		rarity := int(s.scoring.stats.rarity(s.matched[i].key, TFIDF))
-		for _, t := range e.occurrences(s.matched[i].id) {
-			field := t.textField()
-			found = appendWithin(s, found, Word{s.textFields[field].position, int(t.position() - starts[field]), i, rarity})
+		term := s.matched[i]
+		if seen[term.id] {
+			continue
+		}
+		seen[term.id] = true
+		if term.key != key {
+			key, next.Term, next.Rarity = term.key, i, int(s.scoring.stats.rarity(term.key, TFIDF))
+		}
+		for _, t := range e.occurrences(term.id) {
+			next.Field, next.Number = s.textFields[t.textField()].position, int(t.position()-starts[t.textField()])
+			found = appendWithin(s, found, next)
 			s.spend(1)
 		}
 	}

@@ -122,7 +122,7 @@ func (x *explainer) clause(c clause, weight float64) Explanation {
 	case *union:
 		return x.children(c, c.children, weight)
 	case *wordClause:
-		return x.terms(c, x.words(c), c.documents == everyEntry, weight)
+		return x.terms(c, x.words(c), c.key == "", weight)
 	case *tagClause:
 		return x.terms(c, x.tags(c), c.isPattern, weight)
 	case everything:
@@ -182,7 +182,9 @@ func (x *explainer) words(c *wordClause) (terms []scoredTerm) {
 }
 
 func (x *explainer) tags(c *tagClause) (terms []scoredTerm) {
-	c.each(x.search, x.entry, func(t *queryTerm, _ []token) { terms = append(terms, x.scored(textOf(t.key), 1, t.rarity)) })
+	c.each(x.search, x.entry, func(t *queryTerm, _ []token) {
+		terms = append(terms, x.scored(textOf(t.key), 1, t.rarity))
+	})
 	return terms
 }
 

@@ -135,6 +135,7 @@ func (c *termSet) each(s *search, e *entry, f func(*queryTerm, []token)) {
 // wordClause matches a word, a stem or the words that fit a pattern. The best of them gives the score.
 type wordClause struct {
 	termSet
+	key       string // empty for a pattern
 	fields    fieldSet
 	documents int // that have the term according to the statistics, or everyEntry for a pattern
 }
@@ -164,7 +165,7 @@ func (s *search) compileWord(n *query.Node, fields fieldSet) clause {
 }
 
 func (s *search) compileKey(key string, fields fieldSet) clause {
-	c := &wordClause{fields: fields, documents: int(s.scoring.stats.frequencies[key])}
+	c := &wordClause{key: key, fields: fields, documents: int(s.scoring.stats.frequencies[key])}
 	s.include(&c.termSet, key)
 	s.finish(&c.termSet)
 	return c

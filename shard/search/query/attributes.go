@@ -12,21 +12,22 @@ import (
 // attributes parses a list such as {$weight: 2; $slop: 1}, and calls set for each element.
 func (p *parser) attributes(set func(name, value string)) {
 	p.expect('{')
-	var list []attribute
+	var list []Attribute
 	for more := true; more; more = p.accept(';') {
 		if p.at(parameter) {
 			name := p.advance().text
 			p.expect(':')
-			list = append(list, attribute{name, p.value(p.operand(word, number, quoted))})
+			list = append(list, Attribute{name, p.value(p.operand(word, number, quoted))})
 		}
 	}
 	p.expect('}')
 	for _, o := range list {
-		set(o.name, o.value)
+		set(o.Name, o.Value)
 	}
 }
 
-type attribute struct{ name, value string }
+// Attribute is an option of a clause, as the query spells it.
+type Attribute struct{ Name, Value string }
 
 func (p *parser) setAttribute(n *Node, name, value string) {
 	valid := true

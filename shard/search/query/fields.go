@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -188,6 +189,7 @@ func (p *parser) limit(b bound, side string, opposite float64) limit {
 func (p *parser) numbers(low, high limit) *Node {
 	n := p.node(Numbers)
 	n.Min, n.Max = low.inclusive(math.Inf(1)), high.inclusive(math.Inf(-1))
+	n.OpenMin, n.OpenMax = low.exclusive, high.exclusive
 	if math.IsNaN(n.Min) || math.IsNaN(n.Max) {
 		n.Kind = Nothing
 	}
@@ -231,12 +233,19 @@ func (p *parser) float(b bound) float64 {
 
 var metersPerUnit = map[string]float64{"m": 1, "km": 1000, "mi": 1609.34, "ft": 0.3048}
 
+// Radius returns the radius of a Circle in its own unit.
+func (n *Node) Radius() (radius float64, unit string) {
+	unit = cmp.Or(n.Text, "m")
+	return n.Meters / metersPerUnit[unit], unit
+}
+
 // circle parses what follows the center of a circle.
 func (p *parser) circle(lon, lat bound) *Node {
 	n := p.node(Circle)
 	n.Center = geohash.Point{Lon: p.float(lon), Lat: p.float(lat)}
 	radius := p.float(p.bound())
-	unit := metersPerUnit[strings.ToLower(p.value(p.operand(word, number, quoted)))]
+	n.Text = strings.ToLower(p.value(p.operand(word, number, quoted)))
+	unit := metersPerUnit[n.Text]
 	n.Meters = radius * unit
 	p.expect(']')
 	switch {

@@ -40,7 +40,7 @@ const (
 	Fuzzy                    // %a%: Text, Edits
 	Tags                     // @f:{a | b*}: Field, and Children of the kinds from Term to Wildcard
 	Numbers                  // @f:[1 (2]: Field, Min, Max
-	Circle                   // @f:[lon lat radius unit]: Field, Center, Meters
+	Circle                   // @f:[lon lat radius unit]: Field, Center, Meters, and the unit in Text
 	VectorRange              // @f:[VECTOR_RANGE radius $blob]: Field, Vector
 	Missing                  // ismissing(@f): Field
 )
@@ -51,6 +51,8 @@ type Node struct {
 	Verbatim bool // The term is not stemmed.
 	InOrder  bool
 	Edits    uint8 // the largest Levenshtein distance
+	OpenMin  bool  // The query gave the number before Min, and excluded it.
+	OpenMax  bool  // likewise
 	Slop     int   // the most words between the children, or AnySlop
 	Weight   float64
 	Children []*Node
@@ -82,6 +84,10 @@ type Vector struct {
 	EF      int
 	Epsilon float64
 	Policy  Policy
+
+	// These fields are only for display.
+	Parameter string // the name of Blob
+	Options   []Attribute
 }
 
 // Policy is the value of HYBRID_POLICY, which chooses how KNN applies its filter.

@@ -13,13 +13,13 @@ import (
 type vectorClause struct {
 	Vector
 	isRange, isFiltered bool
-	options             []attribute
 }
 
 // vector parses the parameter that holds the vector of a clause.
 func (p *parser) vector(name token) *vectorClause {
 	v := &vectorClause{}
-	v.Blob = p.parameter(p.expect(parameter).text)
+	v.Parameter = p.expect(parameter).text
+	v.Blob = p.parameter(v.Parameter)
 	v.Field, _ = p.field(name, schema.Vector)
 	p.vectors = append(p.vectors, v)
 	if len(p.vectors) > MaxVectors {
@@ -76,7 +76,7 @@ func (p *parser) count(t token) int {
 func (p *parser) knnOptions(v *vectorClause) {
 	for p.at(word) && !p.atKeyword("AS") {
 		name := p.advance().text
-		v.options = append(v.options, attribute{name, p.value(p.operand(word, number, quoted))})
+		v.Options = append(v.Options, Attribute{name, p.value(p.operand(word, number, quoted))})
 	}
 	if p.atKeyword("AS") {
 		p.advance()
@@ -98,7 +98,7 @@ func (p *parser) setVectorAttribute(v *vectorClause, name, value string) {
 		v.Alias = value
 	case "EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE", "SHARD_K_RATIO", "SEARCH_WINDOW_SIZE",
 		"USE_SEARCH_HISTORY", "SEARCH_BUFFER_CAPACITY":
-		v.options = append(v.options, attribute{name, value})
+		v.Options = append(v.Options, Attribute{name, value})
 	default:
 		p.fail("Invalid attribute %s", name)
 	}
@@ -135,13 +135,13 @@ func (p *parser) finishVectors() (yields []*Vector) {
 // applyOptions returns the first problem with the options, or the empty string.
 func (v *vectorClause) applyOptions(algorithm schema.Algorithm) (problem string) {
 	given := map[string]bool{}
-	for _, o := range v.options {
-		name := strings.ToUpper(o.name)
+	for _, o := range v.Options {
+		name := strings.ToUpper(o.Name)
 		if given[name] {
 			return "Parameter was specified twice"
 		}
 		given[name] = true
-		problem = v.applyOption(algorithm, name, o.value)
+		problem = v.applyOption(algorithm, name, o.Value)
 		if problem != "" {
 			return problem
 		}
