@@ -105,7 +105,7 @@ type highlighter struct {
 func (s *searchServer) applyStyles(budget *work.Budget) error {
 	defer budget.Begin("Highlighter").End(1)
 	if s.highlighter == nil {
-		s.highlighter = &highlighter{Formatter: highlight.Formatter{StopWords: s.options.def.StopWords}}
+		s.highlighter = &highlighter{Formatter: highlight.NewFormatter(s.options.def.StopWords)}
 	}
 	h, l := s.highlighter, s.loader
 	err := s.reader.Inspect(func(*index.Index) (err error) {

@@ -1,7 +1,6 @@
 package call
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/argbuf"
@@ -189,10 +188,25 @@ func (p *searchParser) resolveReturned() error {
 		p.returned = leading
 		return nil
 	}
-	rank := func(of property) uint { return uint(find(leading, of.name)) } // none becomes the highest rank.
-	slices.SortStableFunc(requested, func(a, b property) int { return cmp.Compare(rank(a), rank(b)) })
+	if p.highlights != nil { // The fields that HIGHLIGHT and SUMMARIZE list come next.
+		for _, name := range p.highlights.Fields {
+			leading = append(leading, property{name: name})
+		}
+	}
+	moveToFront(requested, leading)
 	p.returned, p.withContent = requested, p.withContent && len(p.returnList) > 0
 	return nil
+}
+
+// moveToFront moves the properties with the names of the leading ones to the front, in that order.
+func moveToFront(properties, leading []property) {
+	for _, next := range leading {
+		if i := find(properties, next.name); i != none {
+			moved := properties[i]
+			copy(properties[1:], properties[:i])
+			properties[0], properties = moved, properties[1:]
+		}
+	}
 }
 
 // requestedProperties parses the list of RETURN. Of several properties with the same name, the first one counts.
@@ -228,7 +242,7 @@ func (q *search) plan() {
 	if q.limit == 0 || q.sortBy != nil && !q.withScores {
 		r.Scorer = index.Unscored
 	}
-	r.Limit = q.offset + q.limit
+	r.Limit, r.WithDetails = q.offset+q.limit, q.styles != nil || q.explainsScores
 	switch {
 	case q.nearest != none:
 		r.Order, r.Limit = index.Order{By: index.ByDistance, Position: q.nearest}, index.All

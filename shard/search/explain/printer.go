@@ -137,6 +137,8 @@ var patternFormats = map[query.Kind]string{
 func (p *printer) node(n *query.Node, s scope) {
 	s = s.within(n)
 	switch {
+	case n.IsJoined:
+		p.joinedTag(n, s)
 	case n.Kind == query.Term:
 		p.term(n, s)
 		return
@@ -158,10 +160,24 @@ func (p *printer) node(n *query.Node, s scope) {
 	p.printf("\n")
 }
 
+// joinedTag prints a tag of several words, which Redis shows as an intersection.
+func (p *printer) joinedTag(n *query.Node, s scope) {
+	p.startLine(s.textFields)
+	p.open("INTERSECT ")
+	for word := range strings.FieldsSeq(s.text(n)) {
+		p.startLine(s.textFields)
+		p.printf("%s\n", word)
+		if p.err != nil {
+			break
+		}
+	}
+	p.close()
+}
+
 // term prints a tag, or a word with the other forms that it matches.
 func (p *printer) term(n *query.Node, s scope) {
 	var forms []index.Form
-	if s.tagField == nil && p.err == nil {
+	if s.tagField == nil && n.Text != "" && p.err == nil {
 		forms, p.err = p.index.OtherForms(p.request, n, s.textFields, p.budget)
 	}
 	if len(forms) > 0 {

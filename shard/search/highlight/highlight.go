@@ -27,7 +27,7 @@ const (
 
 // Formatter applies styles to values, and reuses its memory between them. It must not be used after an error.
 type Formatter struct {
-	StopWords []string // those of the index
+	stopWords []string
 
 	// These fields describe the current value.
 	Style
@@ -42,6 +42,12 @@ type Formatter struct {
 	peak      work.Peak
 }
 
+// NewFormatter returns a Formatter for an index with the given stop words.
+func NewFormatter(stopWords []string) Formatter {
+	const usualValueBytes, usualWordBytes = 256, 32
+	return Formatter{stopWords: stopWords, out: make([]byte, 0, usualValueBytes), word: make([]byte, 0, usualWordBytes)}
+}
+
 // match is a matching word with its bounds in the value.
 type match struct {
 	*index.Word
@@ -53,7 +59,7 @@ func (f *Formatter) Format(value []byte, words []index.Word, style Style, budget
 	if style.summary == nil && (style.tags == nil || len(words) == 0) {
 		return value, nil
 	}
-	if err := f.peak.Reach(budget, len(words)*bytesPerMatch+len(value)); err != nil {
+	if err := f.peak.Reach(budget, len(words)*bytesPerMatch+max(len(value), cap(f.out))); err != nil {
 		return nil, err
 	}
 	f.Style, f.value, f.budget, f.out = style, value, budget, f.out[:0]
@@ -83,6 +89,9 @@ func (f *Formatter) spend(bytes int) {
 // locate finds the bounds of the words.
 func (f *Formatter) locate(words []index.Word) {
 	f.matches = slices.Grow(f.matches[:0], len(words))
+	if len(f.value) == 0 && len(words) > 0 { // With INDEXEMPTY, an empty value counts as a word.
+		f.matches = append(f.matches, match{Word: &words[0]})
+	}
 	for number, from := 0, 0; len(words) > 0 && f.err == nil; {
 		word, start, end := text.NextWord(f.word[:0], f.value, from)
 		f.spend(end - from)
@@ -90,7 +99,7 @@ func (f *Formatter) locate(words []index.Word) {
 		switch {
 		case len(word) == 0:
 			return
-		case text.IsStopWord(f.StopWords, word):
+		case text.IsStopWord(f.stopWords, word):
 			continue
 		case number == words[0].Number:
 			f.matches, words = append(f.matches, match{&words[0], start, end}), words[1:]

@@ -22,8 +22,9 @@ type Word struct {
 // Words returns the words of a hit that contribute to its match, in the order of the document. It reuses the memory of
 // buffer. As in Redis, a term that has matched counts wherever it occurs, even outside its phrase or field.
 func (d Details) Words(buffer []Word, id ID, budget *work.Budget) ([]Word, error) {
-	s, e, found := d.search, d.search.entries.at(id), buffer[:0]
-	s.budget, s.matched = budget, s.matched[:0]
+	const usualWords = 4
+	s, e, found := d.search, d.search.entries.at(id), slices.Grow(buffer[:0], usualWords)
+	s.budget, s.matched = budget, slices.Grow(s.matched[:0], usualWords)
 	s.collectTerms(s.root, e)
 	sortWithin(s, s.matched, func(a, b *queryTerm) int { return s.compareText(a.key, b.key) })
 	starts, next, key, seen := e.fieldStarts(), Word{}, "", map[termID]bool{}

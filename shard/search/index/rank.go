@@ -98,7 +98,11 @@ func (s *search) rank(candidates *roaring.Bitmap, exact bool) Result {
 	if order.By != Unordered {
 		r.trim()
 	}
-	return Result{Total: total, Hits: s.hits(r.best, !scoresAll && s.scoring.scorer != Unscored), Details: Details{s}}
+	result := Result{Total: total, Hits: s.hits(r.best, !scoresAll && s.scoring.scorer != Unscored)}
+	if s.request.WithDetails {
+		result.Details = Details{s}
+	}
+	return result
 }
 
 func (s *search) score(e *entry) (score float64, matches bool) {

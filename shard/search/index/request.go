@@ -42,6 +42,8 @@ type Request struct {
 	// OnlyIDs asks for Result.IDs instead of hits, which take much more memory. Limit must be All, and the order ByKey
 	// or Unordered.
 	OnlyIDs bool
+	// WithDetails asks for Result.Details, which keeps the compiled query in memory.
+	WithDetails bool
 }
 
 // All is the Limit of a request for every match.

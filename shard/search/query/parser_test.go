@@ -67,7 +67,7 @@ var examples = [][3]string{
 	{`@n!=-$p`, `Syntax error at offset 4 near n`, `not(numbers(-1234 -1234))`},
 	{`@none:{x} y`, `y`, `Unknown field at offset 0 near none`},
 	{`@t:[1 2]`, `nothing()`, `Expected a NUMERIC field at offset 0 near t`},
-	{`@p:[1 2 3 km] ismissing(@g)`, `Syntax error at offset 26 near g`, `and(circle(),missing())`},
+	{`@p:[1 2 3 km] ismissing(@g)`, `Syntax error at offset 26 near g`, `and(circle(km),missing())`},
 	{`(*)=>[KNN $p @v $p EF_RUNTIME 5 AS d]`, `Syntax error at offset 1 near `, `everything()`},
 	{`@v:[VECTOR_RANGE 1 $p]=>{$epsilon: 1}`, `Syntax error at offset 4 near VECTOR_RANGE`, `range()`},
 }

@@ -51,6 +51,7 @@ type Node struct {
 	Verbatim bool // The term is not stemmed.
 	InOrder  bool
 	Edits    uint8 // the largest Levenshtein distance
+	IsJoined bool  // The query gave the tag as several words.
 	OpenMin  bool  // The query gave the number before Min, and excluded it.
 	OpenMax  bool  // likewise
 	Slop     int   // the most words between the children, or AnySlop

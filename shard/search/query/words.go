@@ -26,7 +26,10 @@ func (p *parser) words() *Node {
 	case p.dialect == 1:
 		return p.wordList(Intersection)
 	}
-	return p.leaf(Term, p.value(p.operand(word, number)))
+	t := p.operand(word, number)
+	n := p.leaf(Term, p.value(t))
+	n.Verbatim = t.symbol == number
+	return n
 }
 
 func (p *parser) leaf(kind Kind, text string) *Node {
@@ -149,7 +152,9 @@ func (p *parser) tag() *Node {
 	for p.at(word, number, quoted, parameter) {
 		parts = append(parts, p.tagWord())
 	}
-	return p.leaf(Term, strings.Join(parts, " "))
+	n := p.leaf(Term, strings.Join(parts, " "))
+	n.IsJoined = len(parts) > 1
+	return n
 }
 
 // tagWord parses a part of a tag. Unlike in text, the value of a parameter can have escapes.
