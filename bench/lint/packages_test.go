@@ -62,6 +62,7 @@ var purePackages = []string{
 	"shard/search/pipeline",
 	"shard/search/query",
 	"shard/search/schema",
+	"shard/search/shape",
 	"shard/search/stored",
 	"shard/search/text",
 	"shard/storage/rdb",

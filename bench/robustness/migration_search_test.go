@@ -22,6 +22,7 @@ const searchIndexes = "FT.CREATE plain SCHEMA t TEXT|FT.CREATE dropped SCHEMA n 
 	"FT.CREATE options PREFIX 2 doc: x LANGUAGE german LANGUAGE_FIELD l SCORE 0.5 SCORE_FIELD s PAYLOAD_FIELD p " +
 	"MAXTEXTFIELDS NOOFFSETS NOFREQS STOPWORDS 2 a b SCHEMA t AS text TEXT WEIGHT 2.5 NOSTEM WITHSUFFIXTRIE " +
 	"INDEXEMPTY INDEXMISSING SORTABLE UNF c TAG SEPARATOR / CASESENSITIVE n NUMERIC SORTABLE NOINDEX g GEO " +
+	"plan GEOSHAPE FLAT INDEXMISSING area GEOSHAPE " +
 	"v VECTOR HNSW 10 TYPE FLOAT16 DIM 2 DISTANCE_METRIC IP M 8 EF_CONSTRUCTION 50 INDEXMISSING|" +
 	"FT.CREATE flat SCORE 0 NOFIELDS STOPWORDS 0 SCHEMA f VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
 
@@ -63,18 +64,18 @@ func readIndexes(t *testing.T, addr string) map[string]string {
 func TestImportOfIndexes(t *testing.T) {
 	t.Parallel()
 	source := loadRecording(t, "search_source.txt", func(addr string) {
-		writeModules(t, addr, searchValues+"|"+searchJSON+"|FT.CREATE shapes SCHEMA s GEOSHAPE")
+		writeModules(t, addr, searchValues+"|"+searchJSON+"|FT.CREATE greek LANGUAGE greek SCHEMA t TEXT")
 		readIndexes(t, addr) // DD deletes only what has been indexed.
 	}, func(addr string) {
 		writeModules(t, addr, searchWrites)
 		readIndexes(t, addr)
 	})
 	node, addr := target.Start(t, target.Options{}).Addr, source.listen("") // The node logs warnings.
-	const skipped = `"shapes" is not imported (ERR GEOSHAPE is not supported)`
+	const skipped = `"greek" is not imported (ERR LANGUAGE greek is not supported)`
 	troupeImport(t, node, 0, skipped, "redis://"+addr, "--yes")
 	troupeImport(t, node, 0, skipped, "check")
 	want := readIndexes(t, addr)
-	delete(want, "shapes")
+	delete(want, "greek")
 	expectEntries(t, "live import", readIndexes(t, node), want)
 	troupeImport(t, node, 0, "", "stop", "--yes")
 
@@ -98,7 +99,7 @@ func TestImportOfUnusualIndexes(t *testing.T) {
 		mustDoAt(t, addr, "FT.CREATE", `app\news`, "SCHEMA", "c", "TAG", "SEPARATOR", `\`)
 		mustDoAt(t, addr, "FT.CREATE", "ambiguous", "PREFIX", "1", "a\nb", "SCHEMA", "c", "TAG")
 	}, func(addr string) {
-		writeModules(t, addr, "HSET new n 2|FT.DROPINDEX deleted DD|FT.CREATE shapes SCHEMA s GEOSHAPE|"+
+		writeModules(t, addr, "HSET new n 2|FT.DROPINDEX deleted DD|FT.CREATE greek LANGUAGE greek SCHEMA t TEXT|"+
 			"FT.CREATE phonetic SCHEMA t TEXT PHONETIC dm:en")
 		mustDoAt(t, addr, "FT.CREATE", "exact", "PREFIX", "1", "a\nb", "SCHEMA", "c", "TAG")
 		mustDoAt(t, addr, "HSET", "tags", "c", "x\ny")
@@ -114,7 +115,7 @@ func TestImportOfUnusualIndexes(t *testing.T) {
 	troupeImport(t, node, 0, "refuses DD", "redis://"+source.listen(""), "--yes")
 	out := strings.Join(strings.Fields(troupeImport(t, node, 0, "are equal", "check")), " ")
 	for text, want := range map[string]int{
-		`"shapes" is not`: 1, `"ambiguous" is not`: 1, "is not imported": 2, "refuses DD": 1, "default-dialect": 1,
+		`"greek" is not`: 1, `"ambiguous" is not`: 1, "is not imported": 2, "refuses DD": 1, "default-dialect": 1,
 	} {
 		if strings.Count(out, text) != want {
 			t.Errorf("want %q %d times in: %s", text, want, out)

@@ -1,12 +1,14 @@
 package server_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/shard/search"
+	"github.com/troupedb/troupe/shard/search/shape"
 )
 
 // Each query visits billions of values. It ends early only if it notices its timeout, or if another client of the same
@@ -23,6 +25,7 @@ func TestExpensiveSearchesLeaveTheEventLoop(t *testing.T) {
 			"FT.PROFILE i SEARCH QUERY * RETURN" + load,
 			"FT.SEARCH i *=>[KNN_4000_@v_$p] RETURN" + load + vector + " DIALECT 2",
 			"FT.HYBRID i SEARCH * VSIM @v $p KNN 2 K 4000 COMBINE RRF 2 WINDOW 4000 LOAD" + load + vector,
+			"FT.SEARCH i @s:[WITHIN_$p] DIALECT 2 PARAMS 2 p " + zigzag(),
 		} {
 			c, bystander := servertest.Dial(t, nodes[0]), servertest.Dial(t, nodes[0])
 			createAndWait(t, bystander)
@@ -31,7 +34,7 @@ func TestExpensiveSearchesLeaveTheEventLoop(t *testing.T) {
 			bystander.Expect("JSON.SET doc:0 $ 1", "+OK")
 			bystander.Expect("FT.DROPINDEX i", "+OK")
 			if got := c.Read(); !strings.Contains(strings.ToLower(got), "no such index") {
-				t.Fatalf("%s on %d nodes: got %.200s", query, size, got)
+				t.Fatalf("%.80s on %d nodes: got %.200s", query, size, got)
 			}
 
 			createAndWait(t, bystander)
@@ -39,6 +42,15 @@ func TestExpensiveSearchesLeaveTheEventLoop(t *testing.T) {
 			bystander.Expect("FT.DROPINDEX i", "+OK")
 		}
 	}
+}
+
+// zigzag returns a polygon in which all edges are close to each other, so that validating it takes quadratic time.
+func zigzag() string {
+	text := []byte("POLYGON((")
+	for i := range shape.MaxVertices - 2 {
+		text = fmt.Appendf(text, "%d.%05d_%[1]d,", i%2*5, i)
+	}
+	return string(text) + "9_-1,0_-1))"
 }
 
 // withTimeout returns the arguments of a query, in which an underscore stands for a space.
@@ -54,7 +66,8 @@ func hasInfo(c *servertest.Client, entry string) bool {
 }
 
 func createAndWait(t *testing.T, c *servertest.Client) {
-	c.Expect("FT.CREATE i ON JSON SCHEMA $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2", "+OK")
+	c.Expect("FT.CREATE i ON JSON SCHEMA $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2 "+
+		"$.s AS s GEOSHAPE", "+OK")
 	eventually(t, "the backfill ends", func() bool { return hasInfo(c, "indexing :0") })
 }
 

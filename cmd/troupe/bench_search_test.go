@@ -15,7 +15,7 @@ func TestBenchSearch(t *testing.T) {
 	}
 	for _, want := range []string{
 		`FT-COMMON target 10.0 - `, `FT-KNN target 10.0 (0.9\d\d|1.000) `,
-		`FT-HSET-VEC target - - \d`, `text 230 target`,
+		`FT-HSET-VEC target - - \d`, `text 230 target`, `FT-WITHIN target [1-9]`,
 		`FT-SUG-FUZZY target [1-5]\.\d\d - `, `suggest 230 target`,
 	} {
 		if !regexp.MustCompile(want).MatchString(out) {

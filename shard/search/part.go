@@ -179,7 +179,7 @@ func (e *estimates) correct(size index.Size) {
 	if size.Entries == 0 || estimate <= 0 {
 		return
 	}
-	total := size.EntryBytes + size.TermBytes + size.PostingBytes + size.ColumnBytes + size.VectorBytes
+	total := size.Bytes()
 	actual := min(float64(total), float64(total)*count/float64(size.Entries)) + count*indexedKeyBytes
 	e.missingPercent.Store(int64(100 * max(actual/estimate-1, 0)))
 }

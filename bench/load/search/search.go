@@ -38,6 +38,7 @@ func Suites() []Suite {
 		{"text", []string{oneTag, twoWords, commonWord, highlighted, sortedRange, groupBy}, "FT-HSET", loadText},
 		{"vector", []string{nearestEF10, nearestEF40, nearestFiltered}, "FT-HSET-VEC", loadVectors},
 		{"suggest", []string{shortPrefix, longPrefix, fuzzyPrefix}, "FT-SUGADD", loadSuggestions},
+		{"shape", []string{withinSpherical, withinFlat, containsPoint}, "FT-HSET-SHAPE", loadShapes},
 	}
 }
 

@@ -90,6 +90,9 @@ func parseIndexInfo(name string, v client.Value) (*schema.Index, error) {
 func (a *createArgs) addField(v client.Value) {
 	field := replyFields(v)
 	*a = append(*a, field["identifier"].Text, []byte("AS"), field["attribute"].Text, field["type"].Text)
+	if system, ok := field["coord_system"]; ok {
+		*a = append(*a, system.Text)
+	}
 	a.addOption("WEIGHT", field["WEIGHT"].Text)
 	a.addOption("SEPARATOR", []byte(unescapeLineBreaks(string(field["SEPARATOR"].Text))))
 	if algorithm, ok := field["algorithm"]; ok {

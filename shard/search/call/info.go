@@ -74,7 +74,7 @@ func (in *Info) counters() []*int {
 	return []*int{
 		&in.Documents, &in.Backfills, &in.Scanned, &in.ToScan, &in.Queries, &in.Cursors, &s.Entries, &s.Terms,
 		&s.Postings, &s.Positions, &s.EntryBytes, &s.TermBytes, &s.PostingBytes, &s.ColumnBytes, &s.VectorBytes,
-		&s.Unlinked,
+		&s.ShapeBytes, &s.Unlinked,
 	}
 }
 

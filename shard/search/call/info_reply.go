@@ -52,6 +52,7 @@ func describeField(f *schema.Field, resp3 bool) any {
 	e.addIf(f.Type == schema.Text, "WEIGHT", f.Weight)
 	e.addIf(f.Type == schema.Tag, "SEPARATOR", strings.Trim(string([]byte{f.Separator}), "\x00"))
 	e.addIf(f.Type == schema.Vector, describeVector(&f.Vector)...)
+	e.addIf(f.Type == schema.Shape, "coord_system", f.System)
 	var flags entries
 	flags.addIf(f.CaseSensitive, "CASESENSITIVE")
 	flags.addIf(f.Sortable, "SORTABLE")
@@ -98,8 +99,8 @@ func (in *Info) describeSize() entries {
 		"key_table_size_mb", 0.0,
 		"tag_overhead_sz_mb", 0.0,
 		"text_overhead_sz_mb", ratio(s.TermBytes, mb),
-		"total_index_memory_sz_mb", ratio(s.PostingBytes+s.VectorBytes+s.EntryBytes+s.ColumnBytes+s.TermBytes, mb),
-		"geoshapes_sz_mb", 0.0,
+		"total_index_memory_sz_mb", ratio(s.Bytes(), mb),
+		"geoshapes_sz_mb", ratio(s.ShapeBytes, mb),
 		"records_per_doc_avg", ratio(s.Postings, s.Entries),
 		"bytes_per_record_avg", ratio(s.PostingBytes, s.Postings),
 		"offsets_per_term_avg", ratio(s.Positions, s.Postings),

@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/jsonpath"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/search/schema"
+	"github.com/troupedb/troupe/shard/search/shape"
 )
 
 // Values holds the values that a document has for a field of a schema. Only JSON can have more than one. Extract reuses
@@ -21,10 +22,11 @@ type Values struct {
 	// Expiry is that of the field of a hash.
 	Expiry int64
 
-	Texts   [][]byte        // of a Text field, a Tag field before it is split, or a Geo field
+	Texts   [][]byte        // of a Text field, a Tag field before it is split, a Geo or a Shape field
 	Numbers []float64       // of a Numeric field
 	Points  []geohash.Point // of a Geo field
 	Vectors [][]byte        // of a Vector field, as blobs of the right size
+	Shape   *shape.Shape    // of a Shape field that is indexed
 
 	matcher jsonpath.Matcher
 }
@@ -54,13 +56,16 @@ func (e *FieldError) Error() string { return e.Reason.Error() }
 
 // Extract replaces v with the values of a field. d must be of the index's type. The error is a *FieldError.
 func (d Document) Extract(f *schema.Field, v *Values) (err error) {
-	v.Exists, v.Expiry = false, 0
+	v.Exists, v.Expiry, v.Shape = false, 0, nil
 	v.Texts, v.Numbers, v.Points, v.Vectors = v.Texts[:0], v.Numbers[:0], v.Points[:0], v.Vectors[:0]
 	if d.form == json {
 		err = d.extractJSON(f, v)
 	} else if text, expiry, ok := d.get(f.Path.Bytes()); ok {
 		v.Exists, v.Expiry = true, expiry
 		err = d.extractText(f, v, text)
+	}
+	if err == nil && f.Type == schema.Shape && !f.NoIndex && len(v.Texts) > 0 {
+		v.Shape, err = d.parseShape(v.Texts[0], f.System)
 	}
 	if err != nil {
 		return &FieldError{f.Number, err}
@@ -75,6 +80,20 @@ func (d Document) extractText(f *schema.Field, v *Values, text []byte) error {
 		}
 	}
 	return v.addText(f, text)
+}
+
+func (d Document) parseShape(text []byte, system shape.System) (*shape.Shape, error) {
+	if err := d.spendWithinLimit(shape.ParseWork(text)); err != nil {
+		return nil, err
+	}
+	s, err := shape.Parse(text, system)
+	if err == nil {
+		err = s.Validate(d.spendWithinLimit)
+	}
+	if err != nil {
+		return nil, invalidf("Error indexing geoshape: %v", err)
+	}
+	return s, nil
 }
 
 var errTooMuchWork = errors.New("the document is too large to index: reading its fields takes too much work")
@@ -139,6 +158,9 @@ func (d Document) extractJSON(f *schema.Field, v *Values) error {
 	matches, err := d.find(&v.matcher, f.Path)
 	defer v.matcher.Reset()
 	v.Exists = len(matches) > 0
+	if f.Type == schema.Shape && v.Exists && (len(matches) > 1 || matches[0].Kind() == jsondoc.Array) {
+		return invalid("Invalid JSON type: Array type cannot represent GEOMETRY field")
+	}
 	if len(matches) == 1 && matches[0].Kind() == jsondoc.Array && f.Type != schema.Vector {
 		err = d.spendWithinLimit(matches[0].Len())
 		for c := matches[0].Children(); err == nil && c.Next(); {
@@ -180,6 +202,8 @@ func (v *Values) addJSON(f *schema.Field, value jsondoc.Value) error {
 		v.Numbers = append(v.Numbers, value.Float())
 	case kind == jsondoc.Array && f.Type == schema.Vector:
 		return v.addVector(f, value)
+	case kind == jsondoc.Object && f.Type == schema.Shape:
+		return invalid("Invalid JSON type: a GEOSHAPE field needs a string in WKT")
 	default:
 		return wrongKind[kind]
 	}

@@ -213,6 +213,8 @@ func (p *printer) filter(n *query.Node) {
 		low, above := bound(n.Min, n.OpenMin, math.Inf(-1))
 		high, below := bound(n.Max, n.OpenMax, math.Inf(1))
 		p.printf("NUMERIC {%s %s @%s %s %s}", low, above, field, below, high)
+	case query.Shape:
+		p.printf("GEOSHAPE{%d %s}", n.Relation, n.Text)
 	case query.Circle:
 		radius, unit := n.Radius()
 		p.printf("GEO %s:{%f,%f --> %f %s}", field, n.Center.Lon, n.Center.Lat, radius, unit)

@@ -120,7 +120,7 @@ type iteratorTree struct {
 var iteratorTypes = map[query.Kind]string{
 	query.Nothing: "EMPTY", query.Everything: "WILDCARD", query.Intersection: "INTERSECT", query.Phrase: "INTERSECT",
 	query.Union: "UNION", query.Not: "NOT", query.Optional: "OPTIONAL", query.Numbers: "NUMERIC", query.Circle: "GEO",
-	query.VectorRange: "METRIC - VECTOR DISTANCE", query.Missing: "MISSING",
+	query.VectorRange: "METRIC - VECTOR DISTANCE", query.Missing: "MISSING", query.Shape: "GEO-SHAPE",
 }
 
 var patternNames = map[query.Kind]string{

@@ -167,9 +167,12 @@ func (a *analyzer) addColumns(f *schema.Field, v *document.Values) {
 	for _, point := range v.Points {
 		a.numbers = append(a.numbers, number{geohash.Encode(point), f.Number})
 	}
+	if v.Shape != nil {
+		a.rare.shapes = append(a.rare.shapes, fieldShape{*v.Shape, f.Number})
+	}
 	if f.Sortable && len(v.Texts) > 0 {
 		value := string(v.Texts[0])
-		if !f.Unnormalized {
+		if !f.Unnormalized && f.Type != schema.Shape {
 			value = text.Fold(value)
 		}
 		a.sortable = append(a.sortable, sortableText{f.Number, value})

@@ -79,6 +79,8 @@ func (s *search) compileUnweighted(n *query.Node, fields fieldSet) clause {
 		return s.compileTags(n)
 	case query.VectorRange:
 		return s.vectorClause(n.Vector)
+	case query.Shape:
+		return s.compileShape(n)
 	case query.Missing:
 		return s.compileMissing(n)
 	case query.Numbers, query.Circle:

@@ -80,12 +80,14 @@ type extras struct {
 	expiry        int64         // of the key, or 0
 	fieldExpiries map[int]int64 // by position in the schema
 	payload       string
+	shapes        []fieldShape // by field
 }
 
 var noExtras extras
 
 func (e *extras) equal(other *extras) bool {
-	return e.expiry == other.expiry && maps.Equal(e.fieldExpiries, other.fieldExpiries) && e.payload == other.payload
+	return e.expiry == other.expiry && maps.Equal(e.fieldExpiries, other.fieldExpiries) &&
+		e.payload == other.payload && slices.EqualFunc(e.shapes, other.shapes, fieldShape.equal)
 }
 
 // firstExpiry returns the earliest expiry of the key or a field, or 0.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/search/nearest"
 	"github.com/troupedb/troupe/shard/search/schema"
+	"github.com/troupedb/troupe/shard/search/shape"
 )
 
 // Index holds the entries of one definition.
@@ -19,9 +20,10 @@ type Index struct {
 	entries    table[entry]
 	terms      table[term]
 	dictionary btree.Map[string, termID]
-	termByHash map[uint32]termID // a shortcut for the dictionary, which can lack terms whose hashes have collided
-	numbers    []numberTree      // by position in the schema, for NUMERIC and GEO fields
-	expiries   numberTree        // the first expiry of each entry that has one
+	termByHash map[uint32]termID    // a shortcut for the dictionary, which can lack terms whose hashes have collided
+	numbers    []numberTree         // by position in the schema, for NUMERIC and GEO fields
+	shapes     map[int]*shape.Index // by position in the schema
+	expiries   numberTree           // the first expiry of each entry that has one
 	vectors    []vectorField
 	links      int // counts the calls of ApplyLink
 	size       Size
@@ -35,11 +37,13 @@ type term struct {
 // New returns an empty index.
 func New(def *schema.Index) *Index {
 	x := &Index{def: def, numbers: make([]numberTree, len(def.Fields)), expiries: newNumberTree()}
-	x.termByHash = map[uint32]termID{}
+	x.termByHash, x.shapes = map[uint32]termID{}, map[int]*shape.Index{}
 	for i := range def.Fields {
 		switch def.Fields[i].Type {
 		case schema.Text:
 			x.addTextField(&def.Fields[i])
+		case schema.Shape:
+			x.shapes[i] = shape.NewIndex()
 		case schema.Numeric, schema.Geo:
 			x.numbers[i] = newNumberTree()
 		case schema.Vector:
@@ -69,6 +73,9 @@ func (x *Index) Add(r *Record, previous ID) ID {
 	e.id, e.tokens = id, r.sortedTokens(terms)
 	for _, n := range e.numbers {
 		x.numbers[n.field].Set(numberItem{n.value, id})
+	}
+	for _, s := range e.shapes {
+		x.shapes[s.field].Add(id, &s.Shape)
 	}
 	if expiry := e.firstExpiry(); expiry != 0 {
 		x.expiries.Set(numberItem{float64(expiry), id})
@@ -126,6 +133,9 @@ func (x *Index) Remove(id ID) {
 	}
 	for _, n := range e.numbers {
 		x.numbers[n.field].Delete(numberItem{n.value, id})
+	}
+	for _, s := range e.shapes {
+		x.shapes[s.field].Remove(id, &s.Shape)
 	}
 	if expiry := e.firstExpiry(); expiry != 0 {
 		x.expiries.Delete(numberItem{float64(expiry), id})

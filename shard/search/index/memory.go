@@ -49,7 +49,7 @@ func (e *entry) columnBytes() int { return sliceBytes(e.numbers) + allocated(len
 
 // MemBytes estimates the memory that the record's entry will take, with its share of the index's structures.
 func (r *Record) MemBytes() int {
-	bytes := r.entryBytes() + r.columnBytes() + len(r.numbers)*numberTreeBytes + r.vectors.memBytes
+	bytes := r.entryBytes() + r.columnBytes() + r.shapeBytes() + len(r.numbers)*numberTreeBytes + r.vectors.memBytes
 	for _, key := range r.terms {
 		bytes += postingBytes + (termBytes+len(key))/expectedEntries(key)
 	}
@@ -64,6 +64,7 @@ func (s *Size) countEntry(e *entry, sign int) {
 	s.Entries += sign
 	s.EntryBytes += sign * e.entryBytes()
 	s.ColumnBytes += sign * e.columnBytes()
+	s.ShapeBytes += sign * e.shapeBytes()
 	s.Postings += sign * len(e.numbers)
 	s.PostingBytes += sign * len(e.numbers) * numberTreeBytes
 	for _, tokens := range e.distinctTerms() {

@@ -27,7 +27,7 @@ func (x *testIndex) measure(documents int, doc func(i int) document.Document) (h
 	}
 	heap = float64(liveHeapBytes() - before)
 	s := x.Size()
-	return heap / n, records / n, float64(s.EntryBytes+s.TermBytes+s.PostingBytes+s.ColumnBytes) / n
+	return heap / n, records / n, float64(s.Bytes()) / n
 }
 
 func TestMemoryEstimates(t *testing.T) {
@@ -52,6 +52,8 @@ func TestMemoryEstimates(t *testing.T) {
 		{"TAG", func() string { return strings.Repeat(unique(), 50) }, 0},
 		{"NUMERIC", unique, 0},
 		{"NUMERIC", unique, 1},
+		{"GEOSHAPE", func() string { return "POINT(" + unique() + " 1)" }, 0},
+		{"GEOSHAPE FLAT", func() string { return "POLYGON((0 0,1 0,2 0,3 0,4 0,5 0,6 0,7 0,1 " + unique() + "))" }, 0},
 	} {
 		heap, records, size := newTestIndex(t, "SCHEMA f "+c.field).measure(5000, func(int) document.Document {
 			doc := document.NewHash("f", c.value())

@@ -112,6 +112,11 @@ type Size struct {
 	Postings int // pairs of an entry and one of its terms, tags, numbers or points
 	Unlinked int // values of vector fields that are not in their graphs yet
 	// Positions counts the occurrences of words.
-	Positions                                                     int
-	EntryBytes, TermBytes, PostingBytes, ColumnBytes, VectorBytes int
+	Positions                                                                 int
+	EntryBytes, TermBytes, PostingBytes, ColumnBytes, VectorBytes, ShapeBytes int
+}
+
+// Bytes returns the memory of the whole index.
+func (s Size) Bytes() int {
+	return s.EntryBytes + s.TermBytes + s.PostingBytes + s.ColumnBytes + s.VectorBytes + s.ShapeBytes
 }

@@ -28,6 +28,7 @@ type search struct {
 	termSets      []*termSet // those that scores depend on
 	vectorClauses []*vectorClause
 	readsNumbers  bool
+	readsShapes   bool
 	profile       *ClauseProfile // of the clause that is being compiled, or nil without a profile
 	matched       []*queryTerm   // reused by Details.Words
 	positionStack
@@ -146,6 +147,9 @@ func (s *search) prefetch(ids []ID) {
 		if order := &s.request.Order; order.By == ByColumn {
 			e.prefetchColumn(&s.def.Fields[order.Position])
 		}
+	}
+	for i := 0; s.readsShapes && i < len(ids); i++ {
+		data.PrefetchSlice(s.entries.at(ids[i]).shapes)
 	}
 }
 

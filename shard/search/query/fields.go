@@ -105,11 +105,15 @@ func (p *parser) missing() *Node {
 	return n
 }
 
-// brackets parses a range of numbers or vectors, or a circle.
+// brackets parses a range of numbers or vectors, a circle, or a relation to a shape.
 func (p *parser) brackets(name token) *Node {
 	p.advance()
 	if p.dialect > 1 && p.at(word, quoted) {
-		return p.vectorRange(name)
+		command := p.advance()
+		if p.at(parameter) && p.peek() == ']' {
+			return p.shape(name, command)
+		}
+		return p.vectorRange(name, command)
 	}
 	low := p.bound()
 	if p.at(']') && !low.exclusive && p.dialect > 1 {

@@ -32,6 +32,7 @@ type parser struct {
 	// invalid is the first error that is not one of syntax. Redis reports those only for a well-formed query.
 	invalid             error
 	bytes, nodes, depth int
+	shapes, vertices    int
 	inField             bool // The parser is within the operand of a text field's name.
 	vectors             []*vectorClause
 }

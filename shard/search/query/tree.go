@@ -2,7 +2,10 @@
 // resolves fields and parameters and removes stop words, so a syntax tree is valid for one schema. A tree is immutable.
 package query
 
-import "github.com/troupedb/troupe/shard/data/geohash"
+import (
+	"github.com/troupedb/troupe/shard/data/geohash"
+	"github.com/troupedb/troupe/shard/search/shape"
+)
 
 // Options are the parts of a command that affect the parsing of its query.
 type Options struct {
@@ -43,6 +46,7 @@ const (
 	Circle                   // @f:[lon lat radius unit]: Field, Center, Meters, and the unit in Text
 	VectorRange              // @f:[VECTOR_RANGE radius $blob]: Field, Vector
 	Missing                  // ismissing(@f): Field
+	Shape                    // @f:[WITHIN $wkt]: Field, Relation, Shape, Text
 )
 
 // Node is a clause of a query. A field is identified by its position in the schema.
@@ -54,7 +58,8 @@ type Node struct {
 	IsJoined bool  // The query gave the tag as several words.
 	OpenMin  bool  // The query gave the number before Min, and excluded it.
 	OpenMax  bool  // likewise
-	Slop     int   // the most words between the children, or AnySlop
+	Relation shape.Relation
+	Slop     int // the most words between the children, or AnySlop
 	Weight   float64
 	Children []*Node
 	// TextFields restricts the words in and below the node to these fields, unless it is nil.
@@ -65,6 +70,7 @@ type Node struct {
 	Center     geohash.Point
 	Meters     float64
 	Vector     *Vector
+	Shape      *shape.Shape // not yet validated, because that can take long
 }
 
 // AnySlop allows any number of words between the children of an intersection.

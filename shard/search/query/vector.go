@@ -28,14 +28,13 @@ func (p *parser) vector(name token) *vectorClause {
 	return v
 }
 
-// vectorRange parses "VECTOR_RANGE radius $blob]".
-func (p *parser) vectorRange(name token) *Node {
-	command := p.advance()
+// vectorRange parses the rest of "VECTOR_RANGE radius $blob]".
+func (p *parser) vectorRange(name, command token) *Node {
 	radius := p.bound()
-	v := p.vector(name)
-	if !strings.EqualFold(command.text, "VECTOR_RANGE") {
+	if p.at(parameter) && !strings.EqualFold(command.text, "VECTOR_RANGE") {
 		p.failAt(command, "Syntax error: expecting vector similarity range command")
 	}
+	v := p.vector(name)
 	v.isRange, v.Radius = true, p.float(radius)
 	p.expect(']')
 	n := p.node(VectorRange)

@@ -89,6 +89,7 @@ func (a *arguments) addField(f *Field) {
 	a.add(f.Path)
 	a.addIf(f.Name != f.Path.String(), "AS", f.Name)
 	a.add(f.Type)
+	a.addIf(f.Type == Shape, f.System)
 	if f.Type == Vector {
 		parameters := f.Vector.parameters()
 		a.add(f.Vector.Algorithm, len(parameters))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/option"
+	"github.com/troupedb/troupe/shard/search/shape"
 )
 
 // field reads a field and adds it to the index.
@@ -75,11 +76,21 @@ func (p *parser) fieldType(f *Field) error {
 		f.Type = Vector
 		return p.vector(&f.Vector)
 	case "GEOSHAPE":
-		return option.Unsupported(keyword)
+		f.Type, f.System = Shape, p.system()
 	default:
 		return option.Errorf("Invalid field type for field `%s`", f.Name)
 	}
 	return nil
+}
+
+// system reads the optional coordinate system of a Shape field.
+func (p *parser) system() shape.System {
+	isFlat := p.Accept("FLAT")
+	if isFlat {
+		return shape.Flat
+	}
+	p.Accept("SPHERICAL")
+	return shape.Spherical
 }
 
 // stringOptions reads the options of a Text or Tag field.

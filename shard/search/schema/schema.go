@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/option"
+	"github.com/troupedb/troupe/shard/search/shape"
 )
 
 // Limits on a definition.
@@ -84,9 +85,10 @@ const (
 	Numeric
 	Geo
 	Vector
+	Shape
 )
 
-var typeNames = []string{Text: "TEXT", Tag: "TAG", Numeric: "NUMERIC", Geo: "GEO", Vector: "VECTOR"}
+var typeNames = []string{Text: "TEXT", Tag: "TAG", Numeric: "NUMERIC", Geo: "GEO", Vector: "VECTOR", Shape: "GEOSHAPE"}
 
 // String returns the keyword for t.
 func (t Type) String() string { return typeNames[t] }
@@ -114,6 +116,7 @@ type Field struct {
 	Separator     byte // 0 if values are not split
 	CaseSensitive bool
 
+	System shape.System // of a Shape field
 	Vector VectorOptions
 }
 

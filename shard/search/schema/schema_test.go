@@ -64,7 +64,6 @@ func TestLimitsAndUnsupportedOptions(t *testing.T) {
 		{"TEMPORARY 1", "ERR TEMPORARY is not supported"},
 		{"FILTER @a", "ERR FILTER is not supported"},
 		{"LANGUAGE Chinese", "ERR LANGUAGE chinese is not supported"},
-		{"SCHEMA s GEOSHAPE", "ERR GEOSHAPE is not supported"},
 		{"SCHEMA t TEXT PHONETIC dm:en", "ERR PHONETIC is not supported"},
 	} {
 		if _, err := parseLine("i " + c[0]); err == nil || !strings.Contains(err.Error(), c[1]) {

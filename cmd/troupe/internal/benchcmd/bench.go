@@ -233,7 +233,7 @@ func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 		fmt.Sprintf("`names` of the workloads to run: all (GET to EVAL), types (HGET to BITOP), "+
 			"commands (RPOPLPUSH to BITOP-LARGE), scripts (LIMITER to SMALL-TABLES), "+
 			"timeseries (TS.ADD to TS.MGET), hot (HOT-INCR to HOT-BLMOVE), "+
-			"search (the groups text, vector and suggest), or any of %s",
+			"search (the groups text, vector, suggest and shape), or any of %s",
 			strings.Join(load.Workloads(), ", ")))
 	f.StringArrayVar(&cfg.Commands, "command", cfg.Commands, fmt.Sprintf(
 		"benchmark a custom `command` instead, such as 'GETRANGE key:%s 0 9', where the placeholder is a random key "+
@@ -280,7 +280,7 @@ func watchFlags(f *pflag.FlagSet, cfg *load.Config) {
 
 func searchFlags(f *pflag.FlagSet, cfg *load.Config) {
 	o := &cfg.Search
-	f.IntVar(&o.Documents, "documents", o.Documents, "highest `number` of texts to index")
+	f.IntVar(&o.Documents, "documents", o.Documents, "highest `number` of texts or shapes to index")
 	f.IntVar(&o.Vectors, "vectors", o.Vectors, "highest `number` of vectors to index")
 	f.StringVar(&o.WordNet, "wordnet", o.WordNet, "`directory` of WordNet, to use instead of generated texts")
 	f.StringVar(&o.FashionMNIST, "fashion-mnist", o.FashionMNIST,
