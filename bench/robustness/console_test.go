@@ -214,7 +214,7 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 	page := openTab(t, a.consoleURL())
 	page.awaitText("h1", "The cluster is healthy")
 	page.do(chromedp.KeyEvent("/"))
-	if at := page.eval("document.activeElement.id"); at != "search" {
+	if at := page.eval("document.activeElement.id"); at != "find" {
 		t.Fatalf("/ focused %q, want the search field", at)
 	}
 	page.eval(`(document.activeElement.value = "")`) // a real key press would not have inserted the slash

@@ -17,8 +17,8 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// This file serves the Keys screen. Unlike /run, its requests preserve binary names and values, which JSON carries in
-// base64. They run as ordinary client commands, with the user's permissions.
+// This file serves the Keys and Search screens. Unlike /run, their requests preserve binary names and values, which
+// JSON carries in base64. They run as ordinary client commands, with the user's permissions.
 
 const (
 	maxKeyRequestBytes = 2 << 20 // enough for a value of maxValueBytes in base64
@@ -200,7 +200,14 @@ func describeRows(conn *keyConn, rows [][]any) error {
 	return nil
 }
 
-// resolveKeyCommand fails unless args is a command that names its keys, replies immediately and runs no script.
+// searchCommands lists the commands of the Search screen. They name no keys, but reveal those of an index only to a
+// user who may read all of its prefixes.
+var searchCommands = map[string]bool{
+	"ft._list": true, "ft.info": true, "ft.search": true, "ft.aggregate": true, "ft.profile": true,
+}
+
+// resolveKeyCommand fails unless args is one of the searchCommands, or a command that names its keys, replies
+// immediately and runs no script.
 func (c *Console) resolveKeyCommand(args [][]byte) (*command.Info, error) {
 	if len(args) == 0 {
 		return nil, errors.New("a command is empty")
@@ -209,6 +216,7 @@ func (c *Console) resolveKeyCommand(args [][]byte) (*command.Info, error) {
 	switch {
 	case resolveErr != "":
 		return nil, resolveErr
+	case searchCommands[info.FullName]:
 	case len(info.Keys) == 0 || info.Flags&(command.Blocking|command.PubSub|command.Admin) != 0 ||
 		scriptCommands[info.FullName] || needsConnection(info):
 		return nil, fmt.Errorf("the Keys screen cannot run %s", info.DisplayName())

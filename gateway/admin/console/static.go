@@ -10,11 +10,12 @@ import (
 	"mime"
 	"net/http"
 	"path"
+	"regexp"
 	"strings"
 	"sync"
 )
 
-// files holds the console's static assets. They are served as they are, without a build step.
+// files holds the console's static assets. They need no build step.
 //
 //go:embed page
 var files embed.FS
@@ -51,14 +52,19 @@ func staticHandler() http.Handler {
 	})
 }
 
-// gzippedAssets returns the gzipped scripts and stylesheets, keyed by URL path. They are compressed on first use.
+// gzippedAssets returns the gzipped scripts and stylesheets, keyed by URL path. They are compressed on first use,
+// without the comments that fill a line. Line numbers stay the same.
 var gzippedAssets = sync.OnceValue(func() map[string][]byte {
 	all, z := map[string][]byte{}, gzip.NewWriter(nil)
+	commentLine := regexp.MustCompile(`(?m)^ *// .*$`)
 	// The files are in memory, so nothing can fail.
 	_ = fs.WalkDir(files, "page", func(name string, _ fs.DirEntry, _ error) error {
 		if ext := path.Ext(name); ext == ".js" || ext == ".css" {
 			var buf bytes.Buffer
 			text, _ := files.ReadFile(name)
+			if path.Dir(name) == "page" { // The libraries keep their notices.
+				text = commentLine.ReplaceAll(text, nil)
+			}
 			z.Reset(&buf)
 			_, _ = z.Write(text)
 			_ = z.Close()

@@ -28,6 +28,7 @@ type view struct {
 	Tasks      []task           `json:"tasks"`
 	Events     []health.Event   `json:"events"`   // newest first
 	Hot        []stats.HotKey   `json:"hot_keys"` // the most time-consuming keys
+	Indexes    []stats.Index    `json:"indexes"`  // as in INFO, which every viewer may run
 	// Planned holds the moves that a rebalance would make, with human-readable reasons.
 	Planned           []control.PlannedMove `json:"planned"`
 	Baseline          *stats.Baseline       `json:"baseline"` // nil until every node has a baseline
@@ -191,7 +192,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 		s.Primary, s.Up, s.To, s.SplitAt = st.Shards[i].Primary, st.Shards[i].Up, st.Shards[i].To, st.Shards[i].SplitAt
 		s.ShardReplicas = st.Shards[i].ShardReplicas
 	}
-	v.Baseline, v.Backup = clusterBaseline(c.Nodes), c.Backup()
+	v.Baseline, v.Backup, v.Indexes = clusterBaseline(c.Nodes), c.Backup(), stats.SumIndexes(c.Nodes)
 	if s := c.Standby(); v.Backup != nil && v.Backup.AwaitsPromotion(s) {
 		v.Standby = s
 	}

@@ -14,6 +14,7 @@ import { Overview, ShardMap, FindingActions } from './overview.js'
 import { Cluster } from './cluster.js'
 import { Performance } from './performance.js'
 import { Keys } from './keys.js'
+import { Search } from './search.js'
 import { Live } from './live.js'
 import { Clients } from './clients.js'
 import { Tasks } from './tasks.js'
@@ -29,11 +30,11 @@ const CHORD_MILLIS = 1500 // maximum time between g and the next key
 
 const COMPONENTS = {
   overview: Overview, cluster: Cluster, performance: Performance, keys: Keys, clients: Clients, tasks: Tasks, log: Log,
-  settings: Settings, node: Node, backups: Backups, users: Users, live: Live,
+  settings: Settings, node: Node, backups: Backups, users: Users, live: Live, search: Search,
 }
 const SCREEN_KEYS = {
   o: 'overview', c: 'cluster', p: 'performance', k: 'keys', i: 'clients', t: 'tasks', l: 'log', s: 'settings',
-  b: 'backups', a: 'users', v: 'live',
+  b: 'backups', a: 'users', v: 'live', f: 'search',
 }
 
 const helpOpen = signal(false)
@@ -45,8 +46,8 @@ function toggleTheme() {
   localStorage.dark = darkMode.value ? 1 : 0
 }
 
-// search opens the node with this name, or else searches the keys.
-function search(text, input) {
+// find opens the node with this name, or else searches the keys.
+function find(text, input) {
   input.blur()
   if (text) navigate(view.value.nodes.some(node => node.name == text) ? 'node' : 'keys', text)
 }
@@ -60,7 +61,7 @@ const Header = () => html`
       ${SCREENS.map(name => html`
         <a key=${name} class=${name == screen.value ? 'active' : ''} href=${'#' + name}>${capitalize(name)}</a>`)}
     </nav>
-    <input id="search" placeholder="Search for a key or node" aria-label="Search" onKeyDown=${onEnter(search)}/>
+    <input id="find" placeholder="Find a key or node" aria-label="Find a key or node" onKeyDown=${onEnter(find)}/>
     <${Tabs} id="time-range" options=${Object.keys(TIME_RANGES)} selected=${timeRange}/>
     <button id="lock" onClick=${toggleLock}>
       ${writable.value ? `Write access, ${countdown(unlockedUntil.value - clock.value)} left` : 'Read-only'}
@@ -123,7 +124,7 @@ const PartialNote = () => outage.value && !['settings', 'node'].includes(screen.
 
 const SHORTCUTS = [
   ...Object.entries(SCREEN_KEYS).map(([key, name]) => ['g ' + key, capitalize(name)]),
-  ['/', 'Search'], [':', 'Command line'], ['u', 'Toggle write access (10 min)'], ['d', 'Toggle dark mode'],
+  ['/', 'Find a key or node'], [':', 'Command line'], ['u', 'Toggle write access (10 min)'], ['d', 'Toggle dark mode'],
   ['Esc', 'Close'],
 ]
 
@@ -162,7 +163,7 @@ function App() {
 }
 
 const KEY_ACTIONS = {
-  '/': () => document.getElementById('search').focus(),
+  '/': () => document.getElementById('find').focus(),
   ':': () => document.getElementById('command').focus(),
   u: toggleLock,
   d: toggleTheme,

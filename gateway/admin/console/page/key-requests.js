@@ -1,9 +1,9 @@
-// The requests of the Keys screen. Arguments and replies are byte strings (see bytes.js), and so are numbers in
-// replies. Every function throws an Error with a message for the user if it fails.
+// The requests of the Keys and Search screens. Arguments and replies are byte strings (see bytes.js), and so are
+// numbers in replies. Every function throws an Error with a message for the user if it fails.
 import { request, writable } from './state.js'
 import { confirmAction } from './confirm.js'
 
-const STATUS_TOO_LARGE = 413
+export const STATUS_TOO_LARGE = 413
 
 const encodeCommand = command => command.map(argument => btoa(argument))
 

@@ -4,7 +4,8 @@ import { confirmAction } from './confirm.js'
 import { mayDiscard } from './unsaved.js'
 
 export const SCREENS = [
-  'overview', 'cluster', 'performance', 'keys', 'live', 'clients', 'tasks', 'backups', 'users', 'log', 'settings',
+  'overview', 'cluster', 'performance', 'keys', 'search', 'live', 'clients', 'tasks', 'backups', 'users', 'log',
+  'settings',
 ]
 export const TIME_RANGES = { '10 min': 1, '6 h': 10, '7 d': 60 } // seconds per sample
 const MAX_LIVE_SAMPLES = 600
@@ -73,6 +74,7 @@ export async function logIn(user, password) {
     loginPrompt.value = (await response.text()).trim()
     return
   }
+  sessionStorage.clear() // It holds the previous user's queries.
   sessionStorage.token = (await response.json()).token
   // The page still holds what the previous user has read and typed, and may be unlocked.
   if (view.value) location.reload()
