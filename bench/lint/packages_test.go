@@ -61,6 +61,7 @@ var purePackages = []string{
 	"shard/search/option",
 	"shard/search/pipeline",
 	"shard/search/query",
+	"shard/search/scalar",
 	"shard/search/schema",
 	"shard/search/shape",
 	"shard/search/stored",

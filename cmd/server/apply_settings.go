@@ -26,6 +26,7 @@ func (n *Node) applySettings(s *config.Snapshot, level *slog.LevelVar) {
 	for _, setting := range s.Ineffective {
 		n.log.Warn("setting has no effect", "name", setting.Name, "reason", setting.NoEffectReason)
 	}
+	n.Coordinator.Env.Shards.Search.Settings.Store(s.Search)
 	n.saver.ApplySettings(s.Persistence)
 	n.Archiver.ApplySettings(s.Backup)
 	log := s.Persistence.Log

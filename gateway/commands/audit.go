@@ -22,6 +22,7 @@ type describer func(cmd *command.Info, args [][]byte) (shown []string, audited b
 var auditedCommands = map[string]describer{
 	"config|set":     describeArgs,
 	"config|rewrite": describeArgs,
+	"ft.config":      describeSearchConfig,
 	"troupe|unset":   describeArgs,
 
 	"acl|setuser": describeUser,
@@ -110,6 +111,12 @@ func describeActions(actions ...string) describer {
 		}
 		return shown, true
 	}
+}
+
+// describeSearchConfig describes FT.CONFIG SET.
+func describeSearchConfig(cmd *command.Info, args [][]byte) ([]string, bool) {
+	shown, _ := describeVerbatim(cmd, args)
+	return shown, strings.EqualFold(shown[0], "set")
 }
 
 // describeUser describes ACL SETUSER.

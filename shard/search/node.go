@@ -32,6 +32,7 @@ type Options struct {
 type Node struct {
 	Versions engine.VersionCounter
 	Cursors  cursor.Table
+	Settings atomic.Pointer[call.Settings] // for the calls that this node coordinates
 
 	opts       Options
 	indexer    indexer
@@ -56,6 +57,7 @@ func NewNode(opts Options) *Node {
 	n := &Node{opts: opts, indexes: map[string]*sharedIndex{}, served: map[int]*source{}}
 	n.stopped, n.stop = context.WithCancel(context.Background())
 	n.indexer.node = n
+	n.Settings.Store(&call.DefaultSettings)
 	return n
 }
 

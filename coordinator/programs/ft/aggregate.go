@@ -79,7 +79,8 @@ func (a withCursor) Coordinate(parts call.Parts, budget *work.Budget, out *reply
 		return err
 	}
 	env := a.t.Env()
-	rest, page := cursor.New(cursor.NewID(env.Topology.Load().Self, a.t.Random()), a.def, result, *a.Cursor)
+	id := cursor.NewID(env.Topology.Load().Self, a.t.Random())
+	rest, page := cursor.New(id, a.def, result, *a.Cursor, env.Shards.Search.Settings.Load())
 	if err := page.Write(out, budget); err != nil || page.Next == 0 {
 		return err
 	}

@@ -55,25 +55,23 @@ type beginRequest struct {
 	batched bool // likewise
 	resp3   bool
 	isFirst bool // The node must send the definition, and count the query.
+
+	settings *call.Settings
 }
 
 func (r *beginRequest) append(dst []byte) []byte {
 	dst = call.AppendInt(call.AppendBytes(dst, r.command), int(r.era))
-	return appendBool(appendBool(appendBool(appendBool(dst, r.locked), r.batched), r.resp3), r.isFirst)
-}
-
-func appendBool(dst []byte, b bool) []byte {
-	if b {
-		return append(dst, 1)
+	for _, flag := range []bool{r.locked, r.batched, r.resp3, r.isFirst} {
+		dst = call.AppendBool(dst, flag)
 	}
-	return append(dst, 0)
+	return r.settings.Append(dst)
 }
 
 func decodeBeginRequest(message []byte) (beginRequest, error) {
 	d := call.Decoder{Rest: message}
 	r := beginRequest{
 		command: string(d.Bytes()), era: uint64(d.Int()),
-		locked: d.Int() != 0, batched: d.Int() != 0, resp3: d.Int() != 0, isFirst: d.Int() != 0,
+		locked: d.Int() != 0, batched: d.Int() != 0, resp3: d.Int() != 0, isFirst: d.Int() != 0, settings: d.Settings(),
 	}
 	return r, d.Err
 }

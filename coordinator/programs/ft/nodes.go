@@ -66,7 +66,7 @@ func (n *nodes) begin() ([]pinned, error) {
 	responses, err := n.send(func(node int) [][]byte {
 		req := beginRequest{
 			command: n.t.Cmd.Name, era: n.target.Era, locked: n.target.Locked, resp3: n.t.Out.Proto == reply.RESP3,
-			batched: n.t.Mode().Interleaved(), isFirst: node == 0,
+			batched: n.t.Mode().Interleaved(), isFirst: node == 0, settings: n.settings,
 		}
 		return append([][]byte{nil, n.id, beginStep, req.append(nil)}, n.t.Args...)
 	})
@@ -103,7 +103,7 @@ func (n *nodes) writeInfo(def *schema.Index, pins []pinned) error {
 		}
 		sum.Add(info)
 	}
-	sum.Write(n.t.Out, def)
+	sum.Write(n.t.Out, def, n.settings)
 	return nil
 }
 

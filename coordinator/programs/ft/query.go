@@ -49,8 +49,9 @@ type query struct {
 	parse call.Parser // nil for FT.INFO
 	began time.Duration
 
-	layout *search.Layout
-	target search.Target
+	settings *call.Settings
+	layout   *search.Layout
+	target   search.Target
 }
 
 // runQuery is the program of FT.INFO and of the commands in parsers.
@@ -60,7 +61,7 @@ func runQuery(t *saga.Tx) { runQueryWith(t, parsers[t.Cmd.Name]) }
 // apart from call.Call.Coordinate.
 func runQueryWith(t *saga.Tx, parse call.Parser) {
 	q := &query{t: t, node: t.Env().Shards.Search, parse: parse, began: t.Env().Clock.Elapsed()}
-	q.layout = q.node.Layout(t.Mode().Topology())
+	q.settings, q.layout = q.node.Settings.Load(), q.node.Layout(t.Mode().Topology())
 	q.target = search.Target{Index: string(t.Args[1]), Era: q.layout.Era, InfoOnly: parse == nil}
 	err := q.run()
 	if err == nil {
@@ -164,7 +165,8 @@ func (q *query) prepare(def *schema.Index) (c call.Call, err error) {
 	if err := CheckRead(q.t, def); err != nil || q.parse == nil {
 		return nil, err
 	}
-	return q.parse(def, q.t.Args, call.Env{RESP3: q.t.Out.Proto == reply.RESP3, Host: host{q.t.Env()}})
+	env := call.Env{Settings: q.settings, RESP3: q.t.Out.Proto == reply.RESP3, Host: host{q.t.Env()}}
+	return q.parse(def, q.t.Args, env)
 }
 
 // Elapsed implements call.Parts.
@@ -186,7 +188,7 @@ func (q *query) runInline() error {
 	}
 	if c == nil {
 		info, err := s.Info()
-		info.Write(t.Out, def)
+		info.Write(t.Out, def, q.settings)
 		return err
 	}
 	statistics, err := s.Plan(c, t.Call.Now)

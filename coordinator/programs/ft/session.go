@@ -112,7 +112,7 @@ func (q *nodeQuery) plan(req *beginRequest, args [][]byte, p *pinned) error {
 		}
 	}
 	def, _ := q.search.Definition()
-	c, err := parse(def, args, call.Env{RESP3: req.resp3, Host: q.host})
+	c, err := parse(def, args, call.Env{Settings: req.settings, RESP3: req.resp3, Host: q.host})
 	if err != nil {
 		return err
 	}

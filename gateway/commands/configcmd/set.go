@@ -32,7 +32,7 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 		}
 	}
 	if url == "" {
-		h.setConfig(s, r)
+		h.setConfig(s, r, r.Args[2:], "OK")
 	} else {
 		h.setBackupURL(s, r, url)
 	}
@@ -57,26 +57,27 @@ func (h *handlers) setBackupURL(s *session.Session, r *session.LocalCall, url st
 			r.Out.Error(config.SetError(config.BackupURL, handler.OneLine([]byte(err.Error()))))
 			return
 		}
-		h.setConfig(s, r)
+		h.setConfig(s, r, r.Args[2:], "OK")
 	})
 }
 
 // setConfig commits cluster-wide settings to the catalog and waits for the other nodes to apply them. It then applies
-// the node-local settings and replies.
-func (h *handlers) setConfig(s *session.Session, r *session.LocalCall) {
+// the node-local settings and replies with status.
+func (h *handlers) setConfig(s *session.Session, r *session.LocalCall, pairs [][]byte, status string) {
 	catalog, ok := handler.Cluster(s, r)
 	if !ok {
 		return
 	}
-	clusterWide, local, err := h.settings.Split(r.Args[2:])
+	clusterWide, local, err := h.settings.Split(pairs)
 	switch {
 	case err != "":
 		r.Out.Error(err)
 		return
 	case len(clusterWide) == 0:
-		h.setLocalConfig(s, r, local)
+		h.setLocalConfig(s, r, local, status)
 		return
 	}
+	local = toByteSlices(handler.ToStrings(local)) // The buffer of the arguments is reused while the call waits.
 	set := func(ctx context.Context) error { return catalog.SetSettings(ctx, clusterWide...) }
 	handler.RunCatalogOp(s, r, handler.CatalogTimeout, set, func(r *session.LocalCall, err error) {
 		if err != nil {
@@ -91,25 +92,19 @@ func (h *handlers) setConfig(s *session.Session, r *session.LocalCall) {
 			return allApplied
 		}
 		r.QueryUntil(s, toByteSlices(clusterWide), applied, func(r *session.LocalCall, _ peer.Replies) {
-			// Split again, because local referred to the original argument buffer.
-			_, local, err := h.settings.Split(r.Args[2:])
-			if err != "" {
-				r.Out.Error(err)
-				return
-			}
-			h.setLocalConfig(s, r, local)
+			h.setLocalConfig(s, r, local, status)
 		})
 	})
 }
 
 // setLocalConfig applies settings to this node only and writes the reply.
-func (h *handlers) setLocalConfig(s *session.Session, r *session.LocalCall, pairs [][]byte) {
+func (h *handlers) setLocalConfig(s *session.Session, r *session.LocalCall, pairs [][]byte, status string) {
 	if err := h.settings.Set(pairs); err != "" {
 		r.Out.Error(err)
 		return
 	}
 	s.Refresh()
-	r.Out.OK()
+	r.Out.Simple(status)
 }
 
 // configSetForPeer replies with 1 if this node has applied the given settings, and 0 otherwise. The settings themselves

@@ -20,6 +20,7 @@ func Commands(
 		{Spec: &configResetstatSpec, Run: h.configResetstat, ForPeer: h.configResetstatForPeer},
 		{Spec: &configRewriteSpec, Run: h.configRewrite},
 		{Spec: &configSetSpec, Run: h.configSet, ForPeer: h.configSetForPeer},
+		{Spec: &searchConfigSpec, Run: h.searchConfig, ForPeer: h.configSetForPeer},
 		{Spec: &TroupeUnsetSpec, Run: h.troupeUnset, ForPeer: h.troupeUnsetForPeer},
 	}
 }

@@ -445,4 +445,4 @@ var parameters = slices.Concat([]parameter{
 		doc: "Whether nodes keep a latency histogram for each command."},
 	{name: "latency-tracking-info-percentiles", kind: percentiles{}, defaultValue: "50 99 99.9",
 		doc: "The percentiles that INFO latencystats reports."},
-}, filterParameters, timeSeriesParameters, tlsParameters, ignoredParameters)
+}, filterParameters, timeSeriesParameters, searchParameters, tlsParameters, ignoredParameters)

@@ -192,6 +192,8 @@ func candidateValues(p *parameter) []string {
 		return []string{fmt.Sprint(max(k.min, 0)), fmt.Sprint(min(k.max, 2000000))}
 	case filterInteger:
 		return []string{fmt.Sprint(k.max)}
+	case scorerName:
+		return []string{"DISMAX"}
 	case chunkSize:
 		return []string{"64"}
 	case namedEnum:

@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/search/call"
 )
 
 // Snapshot is a copy of the settings, in the form that each component uses. The subscriber fills in the fields of
@@ -17,6 +18,7 @@ import (
 type Snapshot struct {
 	Limits      *admission.Limits
 	Engine      *engine.Config
+	Search      *call.Settings
 	Level       slog.Level // from loglevel
 	Persistence *Persistence
 	Backup      Backup
@@ -30,7 +32,7 @@ type Snapshot struct {
 func (s *Store) snapshot() *Snapshot {
 	return &Snapshot{
 		Limits: s.limits(), Engine: s.engine(), Level: logLevels[s.number("loglevel")].level,
-		Persistence: s.persistence(), Backup: s.backup(),
+		Persistence: s.persistence(), Backup: s.backup(), Search: s.search(),
 		Users: StoredUsers(s.text), TLS: s.tlsOptions(s.values),
 	}
 }

@@ -21,8 +21,9 @@ type Parser func(def *schema.Index, args [][]byte, env Env) (Call, error)
 
 // Env holds what the meaning of a command depends on, apart from its arguments and its index. It is equal on all nodes.
 type Env struct {
-	RESP3 bool
-	Host  Host // the exception, which only FT.PROFILE uses
+	Settings *Settings // nil for the defaults
+	RESP3    bool
+	Host     Host // the exception, which only FT.PROFILE uses
 }
 
 // Host is the node that parses a command.

@@ -12,7 +12,7 @@ import (
 
 // Write writes the reply of FT.INFO. Clients parse it by position, so it has every top-level entry of RediSearch. Those
 // that describe a mechanism that Troupe lacks, such as garbage collection, are zero.
-func (in *Info) Write(out *reply.Writer, def *schema.Index) {
+func (in *Info) Write(out *reply.Writer, def *schema.Index, settings *Settings) {
 	var attributes, statistics list
 	for i := range def.Fields {
 		f := &def.Fields[i]
@@ -26,7 +26,7 @@ func (in *Info) Write(out *reply.Writer, def *schema.Index) {
 		"index_definition", describeDefinition(def),
 		"attributes", attributes,
 	}
-	e = slices.Concat(e, in.describeSize(), in.describeActivity())
+	e = slices.Concat(e, in.describeSize(), in.describeActivity(settings))
 	e.addIf(def.StopWords != nil, "stopwords_list", bulkList(def.StopWords))
 	e = append(e,
 		"dialect_stats", entries{"dialect_1", 0, "dialect_2", 0, "dialect_3", 0, "dialect_4", 0},
@@ -110,10 +110,7 @@ func (in *Info) describeSize() entries {
 
 func ratio(a, b int) float64 { return float64(a) / float64(b) }
 
-// MaxCursors limits the open cursors of one index on one node.
-const MaxCursors = 128
-
-func (in *Info) describeActivity() entries {
+func (in *Info) describeActivity(settings *Settings) entries {
 	return entries{
 		"hash_indexing_failures", in.Failures.Count(),
 		"total_indexing_time", 0.0,
@@ -126,7 +123,7 @@ func (in *Info) describeActivity() entries {
 			"last_run_time_ms", 0.0, "gc_numeric_trees_missed", 0.0, "gc_blocks_denied", 0.0,
 		},
 		"cursor_stats", entries{
-			"global_idle", in.Cursors, "global_total", in.Cursors, "index_capacity", MaxCursors,
+			"global_idle", in.Cursors, "global_total", in.Cursors, "index_capacity", settings.MaxCursors,
 			"index_total", in.Cursors,
 		},
 	}

@@ -28,7 +28,7 @@ func TestInfoSumsParts(t *testing.T) {
 		sum.Add(decoded)
 	}
 	var out reply.Writer
-	sum.Write(&out, calltest.New(t, 1, "i SCHEMA t TEXT n NUMERIC").Def)
+	sum.Write(&out, calltest.New(t, 1, "i SCHEMA t TEXT n NUMERIC").Def, &call.DefaultSettings)
 	for _, want := range []string{
 		"num_docs 5 ", "indexing 1 percent_indexed 0.25 ",
 		"[indexing failures 2 last indexing error two\r\nlines last indexing error key late ",

@@ -13,6 +13,14 @@ const ErrMalformed reply.Error = "ERR malformed search message from another node
 // AppendInt appends a number that is not negative to a message.
 func AppendInt(dst []byte, n int) []byte { return binary.AppendUvarint(dst, uint64(n)) }
 
+// AppendBool appends 1 or 0 to a message.
+func AppendBool(dst []byte, b bool) []byte {
+	if b {
+		return AppendInt(dst, 1)
+	}
+	return AppendInt(dst, 0)
+}
+
 // AppendFloat appends a float to a message.
 func AppendFloat(dst []byte, x float64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(x))

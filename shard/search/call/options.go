@@ -1,8 +1,8 @@
 package call
 
 import (
+	"cmp"
 	"math"
-	"strconv"
 	"time"
 
 	"github.com/troupedb/troupe/shard/reply"
@@ -12,15 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
-const (
-	// DefaultTimeout applies to a call without TIMEOUT.
-	DefaultTimeout = 500 * time.Millisecond
-	// queryPosition is that of the query in a command. Errors count arguments from there.
-	queryPosition = 2
-	// RediSearch has more dialects than Troupe.
-	maxDialect, maxKnownDialect = 2, 4
-	maxTanhFactor               = 10_000
-)
+// queryPosition is that of the query in a command. Errors count arguments from there.
+const queryPosition = 2
 
 // Options holds the options that the query commands have in common.
 type Options struct {
@@ -29,12 +22,19 @@ type Options struct {
 	// Request has the options that concern matching and scoring, but no query, order or limit.
 	Request index.Request
 
-	def *schema.Index
+	Settings *Settings
+
+	def                     *schema.Index
+	hasDialect, wantsExpand bool
 }
 
 // NewOptions returns the defaults for an index.
-func NewOptions(def *schema.Index) Options {
-	return Options{Options: query.Options{Dialect: 1}, Timeout: DefaultTimeout, def: def}
+func NewOptions(def *schema.Index, env Env) Options {
+	s := cmp.Or(env.Settings, &DefaultSettings)
+	return Options{
+		Options: query.Options{Dialect: s.Dialect}, Timeout: s.Timeout, Settings: s, def: def,
+		Request: index.Request{Scorer: s.Scorer, TanhFactor: s.TanhFactor, MinAffix: s.MinPrefix},
+	}
 }
 
 // Parse reads the values of the option whose keyword s has just returned. If that is not a common option, it reads
@@ -48,7 +48,7 @@ func (o *Options) Parse(keyword string, s *option.Scanner) (known bool, err erro
 	case "TIMEOUT":
 		err = o.parseTimeout(s)
 	case "FORMAT":
-		err = parseFormat(s)
+		err = o.parseFormat(s)
 	case "SCORER", "LANGUAGE", "EXPANDER", "PAYLOAD":
 		err = o.parseWord(keyword, s)
 	case "INKEYS", "INFIELDS":
@@ -64,7 +64,7 @@ func (o *Options) Parse(keyword string, s *option.Scanner) (known bool, err erro
 		o.NoStopWords = true
 	case "WITHCOUNT", "WITHOUTCOUNT": // The count is always exact.
 	case "BM25STD_TANH_FACTOR":
-		o.Request.TanhFactor, err = s.Int(1, maxTanhFactor)
+		o.Request.TanhFactor, err = s.Int(1, MaxTanhFactor)
 		err = option.Bad(keyword, err)
 	case "EXPLAINSCORE": // Only FT.SEARCH has WITHSCORES, and it handles this option itself.
 		err = errExplainScore
@@ -100,15 +100,14 @@ func (o *Options) parseParams(s *option.Scanner) error {
 }
 
 func (o *Options) parseDialect(s *option.Scanner) (err error) {
-	o.Dialect, err = s.Int(1, maxKnownDialect)
+	o.Dialect, err = s.Int(1, MaxDialect)
 	switch {
 	case err == option.ErrMissing:
 		return reply.Error("Need an argument for DIALECT")
 	case err != nil:
-		return option.Errorf("DIALECT requires a non negative integer >=1 and <= %d", maxKnownDialect)
-	case o.Dialect > maxDialect:
-		return option.Unsupported("DIALECT " + strconv.Itoa(o.Dialect))
+		return option.Errorf("DIALECT requires a non negative integer >=1 and <= %d", MaxDialect)
 	}
+	o.hasDialect = true
 	return nil
 }
 
@@ -124,16 +123,15 @@ func (o *Options) parseTimeout(s *option.Scanner) error {
 	return nil
 }
 
-func parseFormat(s *option.Scanner) error {
+func (o *Options) parseFormat(s *option.Scanner) error {
 	format, err := s.Bytes()
 	switch {
 	case err != nil:
 		return reply.Error("Need an argument for FORMAT")
-	case option.Is(format, "EXPAND"):
-		return option.Unsupported("FORMAT EXPAND")
-	case !option.Is(format, "STRING"):
+	case !option.Is(format, "STRING") && !option.Is(format, "EXPAND"):
 		return option.Errorf("FORMAT %s is not supported", format)
 	}
+	o.wantsExpand = option.Is(format, "EXPAND")
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 type search struct {
 	options       Options
 	resp3         bool
+	format        Format
 	offset, limit int
 
 	withContent, withScores, withPayloads, withSortKeys, explainsScores bool

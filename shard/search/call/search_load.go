@@ -76,7 +76,7 @@ func (l *loader) load(r Reader) error {
 }
 
 func (l *loader) write(doc document.Document) error {
-	doc.Work = &l.work
+	doc.Work, doc.AllMatches = &l.work, l.format != FirstMatch
 	if err := l.writePayload(doc); err != nil || !l.withContent {
 		return err
 	}
@@ -121,7 +121,7 @@ func (l *loader) writeProperty(doc document.Document, p *property) error {
 	switch {
 	case err != nil || v.Kind == document.Missing:
 		return err
-	case len(l.out.Buf)+len(v.Text) > document.MaxLoadBytes:
+	case len(l.out.Buf)+v.Size() > document.MaxLoadBytes:
 		return document.ErrTooLarge
 	}
 	l.out.BulkString(p.name)
@@ -140,7 +140,7 @@ func (l *loader) value(doc document.Document, p *property) (v document.Value, er
 	if p.path == nil {
 		return document.Value{Kind: document.Text, Text: []byte(l.hit.Key)}, nil
 	}
-	v, err = doc.Load(p.path, l.now)
+	v, err = doc.LoadField(p.path, p.field, l.now)
 	isVerbatim := l.returnsAll && p.name == string(p.path.Bytes()) // It stands for a field of the whole hash.
 	if p.field != nil && p.field.Type == schema.Numeric && !isVerbatim {
 		v = v.AsNumber()
@@ -148,14 +148,14 @@ func (l *loader) value(doc document.Document, p *property) (v document.Value, er
 	return v, err
 }
 
-const maxNumberBytes = 32
-
 func (l *loader) writeValue(v document.Value) {
-	switch v.Kind {
-	case document.Text:
+	switch {
+	case v.Matches != nil:
+		l.format.WriteMatches(&l.out, v.Matches)
+	case v.Kind == document.Text:
 		l.out.Bulk(v.Text)
-	case document.Number:
-		l.out.Bulk(document.AppendNumber(make([]byte, 0, maxNumberBytes), v.Number))
+	case v.Kind == document.Number:
+		l.format.WriteNumber(&l.out, v.Number)
 	default:
 		l.out.Null()
 	}

@@ -14,8 +14,6 @@ import (
 
 const (
 	defaultLimit = 10
-	// maxResults limits each argument of LIMIT.
-	maxResults = 1_000_000
 	// maxReturned limits the properties in RETURN, and maxFilters the options FILTER and GEOFILTER.
 	maxReturned = schema.MaxFields
 	maxFilters  = schema.MaxFields
@@ -34,7 +32,9 @@ type searchParser struct {
 
 // ParseSearch is the Parser of FT.SEARCH.
 func ParseSearch(def *schema.Index, args [][]byte, env Env) (Call, error) {
-	q := &search{options: NewOptions(def), resp3: env.RESP3, limit: defaultLimit, withContent: true, returnsAll: true}
+	q := &search{
+		options: NewOptions(def, env), resp3: env.RESP3, limit: defaultLimit, withContent: true, returnsAll: true,
+	}
 	p := searchParser{Scanner: option.Scanner{Args: args, Pos: queryPosition + 1}, search: q}
 	for p.Len() > 0 {
 		if err := p.option(p.Keyword()); err != nil {
@@ -102,7 +102,7 @@ func (p *searchParser) parseLimit() error {
 	}
 	offset, offsetErr := p.Count()
 	limit, limitErr := p.Count()
-	switch {
+	switch maxResults := p.options.Settings.MaxSearchResults; {
 	case offsetErr != nil || limitErr != nil:
 		return reply.Error("LIMIT needs two numeric arguments")
 	case limit == 0 && offset > 0:
@@ -140,7 +140,11 @@ func (p *searchParser) parseReturn() (err error) {
 	return option.Bad("RETURN", err)
 }
 
-func (p *searchParser) query(text []byte) error {
+func (p *searchParser) query(text []byte) (err error) {
+	p.format, err = p.options.Format(p.resp3)
+	if err != nil {
+		return err
+	}
 	q, err := query.Parse(p.options.def, string(text), p.options.Options)
 	if err != nil {
 		return err
@@ -239,6 +243,7 @@ func find[T string | []byte](properties []property, name T) int {
 // plan completes the request. If the index cannot choose a part's rows, it returns all matches to the server.
 func (q *search) plan() {
 	r := &q.options.Request
+	q.limit = min(q.limit, q.options.Settings.MaxSearchResults-q.offset)
 	if q.limit == 0 || q.sortBy != nil && !q.withScores {
 		r.Scorer = index.Unscored
 	}

@@ -16,7 +16,7 @@ func (m *merge) write(out *reply.Writer) (err error) {
 		out.Simple("attributes")
 		out.Array(0)
 		out.Simple("format")
-		out.Simple("STRING")
+		out.Simple(m.format.Keyword())
 		out.Simple("results")
 		out.Array(len(m.rows))
 	} else {

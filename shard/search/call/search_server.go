@@ -174,8 +174,9 @@ func (s *searchServer) loadSortKeys(rows []row, budget *work.Budget) (err error)
 	var key *index.Value
 	var spent int
 	load := func(doc document.Document) error {
-		doc.Work = &spent
+		doc.Work, doc.AllMatches = &spent, s.format != FirstMatch
 		v, err := doc.Load(s.sortBy.path, s.reader.Now())
+		spent += len(v.Matches) / bytesPerWork
 		switch v.Kind {
 		case document.Number:
 			*key = index.Value{Kind: index.Number, Number: v.Number}

@@ -19,12 +19,10 @@ import (
 
 const (
 	defaultCount = 1000
-	// MaxIdle is the default and the limit of MAXIDLE.
-	MaxIdle = 5 * time.Minute
 	// These limits end a page before it has as many rows as were requested.
 	maxPageRows  = 100_000
 	maxPageBytes = 16 << 20
-	// These limits apply to all cursors of a node. call.MaxCursors applies to those of each index.
+	// These limits apply to all cursors of a node. A setting applies to those of each index.
 	maxCursors = 4096
 	maxBytes   = 1 << 30
 )
@@ -71,6 +69,7 @@ type Cursor struct {
 	indexID  uint64
 	index    string
 	prefixes []string
+	maxOpen  int // limits the cursors of the index
 
 	rest              *pipeline.Result
 	count             int // of the rows in a page
@@ -79,11 +78,14 @@ type Cursor struct {
 }
 
 // New returns the first page of a result, and a cursor that owns the rest. That is needed only if first.Next is not 0.
-func New(id ID, def *schema.Index, result *pipeline.Result, options pipeline.CursorOptions) (c *Cursor, first Page) {
+func New(
+	id ID, def *schema.Index, result *pipeline.Result, options pipeline.CursorOptions, settings *call.Settings,
+) (c *Cursor, first Page) {
+	maxIdle := settings.MaxCursorIdle
 	c = &Cursor{
-		id: id, indexID: def.ID, index: def.Name, prefixes: def.Prefixes,
+		id: id, indexID: def.ID, index: def.Name, prefixes: def.Prefixes, maxOpen: settings.MaxCursors,
 		rest: result, count: cmp.Or(options.Count, defaultCount), bytes: result.Size() + len(def.Name),
-		maxIdle: min(cmp.Or(time.Duration(options.MaxIdleMillis)*time.Millisecond, MaxIdle), MaxIdle),
+		maxIdle: min(cmp.Or(time.Duration(options.MaxIdleMillis)*time.Millisecond, maxIdle), maxIdle),
 	}
 	for _, prefix := range def.Prefixes { // The cursor can outlive the definition.
 		c.bytes += len(prefix)
@@ -121,7 +123,7 @@ func (t *Table) Add(c *Cursor, now time.Duration, maxClientBytes int64) error {
 	t.removeLocked(c.id)
 	t.expireLocked(now)
 	switch limit := min(cmp.Or(maxClientBytes/2, maxBytes), maxBytes); {
-	case t.countLocked(c.indexID) >= call.MaxCursors, len(t.cursors) >= maxCursors:
+	case t.countLocked(c.indexID) >= c.maxOpen, len(t.cursors) >= maxCursors:
 		return ErrTooMany
 	case t.Bytes()+int64(c.bytes) > limit:
 		return ErrNoRoom

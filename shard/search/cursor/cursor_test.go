@@ -20,7 +20,7 @@ func newCursor(id ID) *Cursor {
 	for i := range 10 {
 		result.Rows = append(result.Rows, pipeline.Row{expr.Number(float64(i))})
 	}
-	c, _ := New(id, def, result, pipeline.CursorOptions{Count: 1, MaxIdleMillis: 1000})
+	c, _ := New(id, def, result, pipeline.CursorOptions{Count: 1, MaxIdleMillis: 1000}, &call.DefaultSettings)
 	return c
 }
 
@@ -75,13 +75,13 @@ func TestRefusalsLeaveCursorUntilItExpires(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	var table Table
-	for id := range ID(call.MaxCursors) {
+	for id := range ID(call.DefaultSettings.MaxCursors) {
 		want(t, table.Add(newCursor(1+id), 0, 0), nil)
 	}
 	full := table.Bytes()
 	want[error](t, table.Add(newCursor(999), 0, 0), ErrTooMany)
 	want(t, table.Add(newCursor(1), 0, 2*full), nil) // A call is run again.
 	want[error](t, table.Add(newCursor(1), 0, 2*full-1), ErrNoRoom)
-	want(t, table.Add(newCursor(999), MaxIdle, full), nil)
+	want(t, table.Add(newCursor(999), time.Minute, full), nil)
 	want(t, table.Count(def), 1)
 }

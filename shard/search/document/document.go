@@ -18,6 +18,8 @@ type Document struct {
 	// Work, unless it is nil, accumulates the work of finding values, in the units of a work.Budget. The limit on the
 	// work of a JSONPath then applies to that sum.
 	Work *int
+	// AllMatches makes the values that are loaded from JSON have their Matches.
+	AllMatches bool
 
 	form  form
 	pack  listpack.Pack

@@ -1,7 +1,6 @@
 package document
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/jsondoc"
 	"github.com/troupedb/troupe/shard/data/jsonpath"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/search/scalar"
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/troupedb/troupe/shard/search/shape"
 )
@@ -121,7 +121,7 @@ func (v *Values) addText(f *schema.Field, text []byte) error {
 		}
 		v.Vectors = append(v.Vectors, text)
 	case schema.Geo:
-		point, err := ParsePoint(text)
+		point, err := scalar.ParsePoint(text)
 		if err != nil {
 			return err
 		}
@@ -133,26 +133,6 @@ func (v *Values) addText(f *schema.Field, text []byte) error {
 }
 
 func blobSize(f *schema.Field) int { return f.Vector.Dim * f.Vector.Element.Size() }
-
-const maxPointBytes = 128
-
-// ParsePoint parses a longitude and a latitude that are separated by a comma or a space.
-func ParsePoint(text []byte) (geohash.Point, error) {
-	if len(text) > maxPointBytes {
-		return geohash.Point{}, invalidf("Geo string cannot be longer than %d bytes", maxPointBytes)
-	}
-	i := bytes.IndexAny(text, " ,")
-	longitude, hasLongitude := num.ParseFloat(text[:max(i, 0)])
-	latitude, hasLatitude := num.ParseFloat(bytes.TrimLeft(text[i+1:], " "))
-	point := geohash.Point{Lon: longitude, Lat: latitude}
-	switch {
-	case !hasLongitude || !hasLatitude:
-		return point, invalid("Invalid geo string")
-	case !point.Valid():
-		return point, invalidf("Invalid geo coordinates: %f, %f", longitude, latitude)
-	}
-	return point, nil
-}
 
 func (d Document) extractJSON(f *schema.Field, v *Values) error {
 	matches, err := d.find(&v.matcher, f.Path)

@@ -2,14 +2,13 @@ package document
 
 import (
 	"bytes"
-	"math"
 	"slices"
-	"strconv"
 
 	"github.com/troupedb/troupe/shard/data/jsondoc"
 	"github.com/troupedb/troupe/shard/data/jsonpath"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/expr"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
@@ -30,25 +29,19 @@ type Value struct {
 	Kind   Kind
 	Number float64
 	Text   []byte
+	// Matches, unless it is nil, is a JSON array of all values at the path. A reply shows it in place of the first one.
+	Matches []byte
 }
+
+// Size returns the number of bytes that a reply needs for the text of v.
+func (v Value) Size() int { return max(len(v.Text), len(v.Matches)) }
 
 // AsNumber converts a Text that is a valid number, and returns any other value unchanged.
 func (v Value) AsNumber() Value {
 	if x, ok := num.ParseFloat(v.Text); ok {
-		return Value{Kind: Number, Number: x}
+		return Value{Kind: Number, Number: x, Matches: v.Matches}
 	}
 	return v
-}
-
-// AppendNumber appends x as the search commands print it: as an integer, or else with 12 significant digits.
-func AppendNumber(dst []byte, x float64) []byte {
-	switch {
-	case math.IsInf(x, 0), math.IsNaN(x):
-		return num.AppendDouble(dst, x)
-	case x == math.Trunc(x) && x >= math.MinInt64 && x < math.MaxInt64:
-		return num.AppendInt(dst, int64(x))
-	}
-	return strconv.AppendFloat(dst, x, 'g', 12, 64)
 }
 
 // Limits on reading a document, which happens under its shard's lock.
@@ -79,6 +72,12 @@ func (d Document) find(m *jsonpath.Matcher, path *schema.Path) ([]jsondoc.Value,
 
 // Load returns the first value at the path. A field that has expired by now is Missing. The error is a reply.Error.
 func (d Document) Load(path *schema.Path, now int64) (Value, error) {
+	return d.LoadField(path, nil, now)
+}
+
+// LoadField is like Load for the path of f, which may be nil. As in RediSearch, a sortable field that has a single
+// string or number has no Matches.
+func (d Document) LoadField(path *schema.Path, f *schema.Field, now int64) (Value, error) {
 	if d.form != json {
 		value, expiry, ok := d.get(path.Bytes())
 		if !ok || hasExpired(expiry, now) {
@@ -92,8 +91,38 @@ func (d Document) Load(path *schema.Path, now int64) (Value, error) {
 		return Value{}, reply.FromError(err)
 	case len(matches) == 0:
 		return Value{}, nil
+	case f != nil && f.Sortable && len(matches) == 1 && (matches[0].IsNumber() || matches[0].Kind() == jsondoc.String):
+		return jsonValue(matches[0])
 	}
-	return jsonValue(matches[0])
+	return d.valueOf(matches)
+}
+
+// valueOf converts the matches of a path. With AllMatches, the first value of an array is its first element, and an
+// empty array is Missing unless there are further matches.
+func (d Document) valueOf(matches []jsondoc.Value) (Value, error) {
+	first := matches[0]
+	switch {
+	case !d.AllMatches:
+		return jsonValue(first)
+	case first.Kind() != jsondoc.Array:
+	case first.Len() > 0:
+		elements := first.Children()
+		elements.Next()
+		first = elements.Value
+	case len(matches) == 1:
+		return Value{}, nil
+	}
+	p := jsondoc.Printer{Buf: make([]byte, 0, min(2*matches[0].Size(), MaxLoadBytes)), Limit: MaxLoadBytes}
+	p.List(matches)
+	switch {
+	case p.Exceeded():
+		return Value{}, ErrTooLarge
+	case len(matches) == 1 && matches[0].Kind() == jsondoc.Object: // This avoids printing a document twice.
+		return Value{Kind: Text, Text: p.Buf[1 : len(p.Buf)-1], Matches: p.Buf}, nil
+	}
+	v, err := jsonValue(first)
+	v.Matches = p.Buf
+	return v, err
 }
 
 func hasExpired(expiry, now int64) bool { return expiry != 0 && expiry <= now }
@@ -109,19 +138,38 @@ func jsonValue(v jsondoc.Value) (Value, error) {
 	switch v.Kind() {
 	case jsondoc.Null:
 		return Value{Kind: Null}, nil
-	case jsondoc.Bool:
-		if v.Bool() {
-			return Value{Kind: Number, Number: 1}, nil
-		}
-		return Value{Kind: Number}, nil
-	case jsondoc.Integer, jsondoc.Float:
-		return Value{Kind: Number, Number: v.Float()}, nil
+	case jsondoc.Bool, jsondoc.Integer, jsondoc.Float:
+		return Value{Kind: Number, Number: NumberOf(v)}, nil
 	case jsondoc.String:
 		return textValue(v.Text())
 	}
 	p := jsondoc.Printer{Buf: make([]byte, 0, min(2*v.Size(), MaxLoadBytes)), Limit: MaxLoadBytes}
 	p.Value(v)
 	return textValue(p.Buf)
+}
+
+// NumberOf converts a number or a boolean.
+func NumberOf(v jsondoc.Value) float64 {
+	switch {
+	case v.IsNumber():
+		return v.Float()
+	case v.Bool():
+		return 1
+	}
+	return 0
+}
+
+// Copy returns v as the value of an expression, which does not refer to the document.
+func (v Value) Copy() (copied expr.Value) {
+	switch v.Kind {
+	case Null:
+		copied = expr.Null()
+	case Number:
+		copied = expr.Number(v.Number)
+	case Text:
+		copied = expr.Text(string(v.Text))
+	}
+	return copied.WithMatches(string(v.Matches))
 }
 
 var rootName = []byte("$")
@@ -149,8 +197,8 @@ func (b *Buffer) add(field, value []byte, expiry int64) bool {
 func (b *Buffer) LoadAll(d Document, now int64, f func(name []byte, v Value)) error {
 	switch d.form {
 	case json:
-		v, err := jsonValue(d.root)
-		if err == nil {
+		v, err := d.valueOf([]jsondoc.Value{d.root})
+		if v.Kind != Missing {
 			f(rootName, v)
 		}
 		return err

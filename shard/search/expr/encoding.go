@@ -5,8 +5,14 @@ import (
 	"math"
 )
 
+// matchesTag begins a value that has matches. They follow as a text, and then the value itself follows.
+const matchesTag = 0xff
+
 // Append appends the binary encoding of v: its kind, and then the bits of a number, or a length and the content.
 func (v Value) Append(dst []byte) []byte {
+	if matches := v.Matches(); matches != "" {
+		dst = Text(matches).Append(append(dst, matchesTag))
+	}
 	dst = append(dst, byte(v.kind))
 	switch v.kind {
 	case KindNumber:
@@ -22,9 +28,12 @@ func (v Value) Append(dst []byte) []byte {
 	return dst
 }
 
-// AppendKey is like Append, but encodes equal numbers alike, so that the result can be the key of a map.
+// AppendKey is like Append, but encodes equal values alike, so that the result can be the key of a map.
 func (v Value) AppendKey(dst []byte) []byte {
 	v.number = canonical(v.number)
+	if v.kind != KindList {
+		v.list = nil
+	}
 	return v.Append(dst)
 }
 
@@ -36,6 +45,8 @@ func Decode(data string) (v Value, rest string, ok bool) {
 	}
 	kind, data := Kind(data[0]), data[1:]
 	switch {
+	case kind == matchesTag:
+		return decodeWithMatches(data)
 	case kind <= KindNull:
 		return Value{kind: kind}, data, true
 	case kind == KindNumber && len(data) >= 8:
@@ -65,4 +76,17 @@ func decodeList(data string, length int) (v Value, rest string, ok bool) {
 		}
 	}
 	return List(elements), data, true
+}
+
+func decodeWithMatches(data string) (v Value, rest string, ok bool) {
+	matches, rest, _ := decodeScalar(data) // After a failure, rest is empty.
+	v, rest, ok = decodeScalar(rest)
+	return v.WithMatches(matches.text), rest, ok
+}
+
+func decodeScalar(data string) (v Value, rest string, ok bool) {
+	if data != "" && Kind(data[0]) >= KindList {
+		return v, "", false
+	}
+	return Decode(data)
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/troupedb/troupe/shard/data/geohash"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/search/document"
 	"github.com/troupedb/troupe/shard/search/option"
+	"github.com/troupedb/troupe/shard/search/scalar"
 )
 
 type function struct {
@@ -127,7 +127,7 @@ func pointOf(args []Value) (geohash.Point, error) {
 	if args[0].kind != KindText {
 		return geohash.Point{Lat: math.NaN()}, nil
 	}
-	p, err := document.ParsePoint([]byte(args[0].text))
+	p, err := scalar.ParsePoint([]byte(args[0].text))
 	if err != nil {
 		return p, reply.Error("Invalid geo string")
 	}

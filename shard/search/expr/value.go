@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/shard/data/num"
-	"github.com/troupedb/troupe/shard/search/document"
+	"github.com/troupedb/troupe/shard/search/scalar"
 )
 
 // Kind is the type of a Value.
@@ -30,7 +30,9 @@ type Value struct {
 	list   *list
 }
 
+// list holds the elements of a list, or the matches of any other value.
 type list struct {
+	matches  string
 	elements []Value
 	bytes    int // the sum of their sizes
 }
@@ -49,7 +51,24 @@ func Text(s string) Value { return Value{kind: KindText, text: s} }
 
 // List returns a Value that owns the elements.
 func List(elements []Value) Value {
-	return Value{kind: KindList, list: &list{elements, SizeOf(elements)}}
+	return Value{kind: KindList, list: &list{elements: elements, bytes: SizeOf(elements)}}
+}
+
+// WithMatches attaches all matches of the JSONPath whose first match is v, unless they are "". Only replies use them. v
+// must not be a list.
+func (v Value) WithMatches(matches string) Value {
+	if matches != "" {
+		v.list = &list{matches: matches, bytes: len(matches)}
+	}
+	return v
+}
+
+// Matches returns what WithMatches has attached, or "".
+func (v Value) Matches() string {
+	if v.list == nil {
+		return ""
+	}
+	return v.list.matches
 }
 
 func integer(n int) Value { return Number(float64(n)) }
@@ -77,8 +96,8 @@ func (v Value) Elements() []Value {
 
 // Size estimates the bytes that a clone of v occupies. It takes constant time.
 func (v Value) Size() int {
-	if v.kind == KindList {
-		return 2*ValueBytes + v.list.bytes
+	if v.list != nil {
+		return 2*ValueBytes + len(v.text) + v.list.bytes
 	}
 	return ValueBytes + len(v.text)
 }
@@ -97,7 +116,7 @@ func (v Value) Clone() Value {
 		return List(CloneAll(v.list.elements))
 	}
 	v.text = strings.Clone(v.text)
-	return v
+	return v.WithMatches(strings.Clone(v.Matches()))
 }
 
 // CloneAll returns a clone of each value.
@@ -120,7 +139,7 @@ func (v Value) Float() (x float64, ok bool) {
 // String returns a text or a number as a reply shows it, and "" for another kind.
 func (v Value) String() string {
 	if v.kind == KindNumber {
-		return string(document.AppendNumber(make([]byte, 0, 32), v.number))
+		return string(scalar.AppendNumber(make([]byte, 0, 32), v.number))
 	}
 	return v.text
 }

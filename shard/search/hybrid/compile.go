@@ -37,7 +37,9 @@ func walk(n *query.Node, visit func(*query.Node)) {
 
 func (p *parser) compileText() error {
 	q, err := p.parseQuery(byText, "SEARCH")
-	p.requests[byText] = index.Request{Query: q, Scorer: p.options.Request.Scorer, Limit: p.window}
+	r := p.options.Request
+	r.Query, r.Limit = q, p.window
+	p.requests[byText] = r
 	return err
 }
 
@@ -55,9 +57,9 @@ func (p *parser) compileVector() error {
 	} else {
 		q.KNN, limit = v, min(v.K, limit)
 	}
-	p.requests[byVector] = index.Request{
-		Query: q, Scorer: index.Unscored, Order: index.Order{By: index.ByDistance}, Limit: limit,
-	}
+	r := p.options.Request
+	r.Query, r.Scorer, r.Order.By, r.Limit = q, index.Unscored, index.ByDistance, limit
+	p.requests[byVector] = r
 	v.Blob, err = p.blob()
 	return err
 }
@@ -76,8 +78,12 @@ func (p *parser) blob() ([]byte, error) {
 
 // build compiles the pipeline. The key and the fused score are in the reply unless LOAD chooses the properties. An
 // alias is always in it.
-func (p *parser) build() (_ call.Call, err error) {
+func (p *parser) build(resp3 bool) (_ call.Call, err error) {
 	b := p.builder
+	b.Format, err = p.options.Format(resp3)
+	if err != nil {
+		return nil, err
+	}
 	define := func(name string, isHidden bool) int {
 		if isHidden {
 			return b.HiddenInput(name)

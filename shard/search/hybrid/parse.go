@@ -43,14 +43,14 @@ type parser struct {
 }
 
 // Parse is the call.Parser of FT.HYBRID.
-func Parse(def *schema.Index, args [][]byte, _ call.Env) (call.Call, error) {
+func Parse(def *schema.Index, args [][]byte, env call.Env) (call.Call, error) {
 	p := &parser{
 		Scanner: option.Scanner{Args: args, Pos: 2},
 		fusion:  fusion{weights: [...]float64{defaultAlpha, defaultBeta}, constant: defaultConstant},
-		def:     def, options: call.NewOptions(def), builder: pipeline.NewBuilder(def), given: map[string]bool{},
+		def:     def, options: call.NewOptions(def, env), builder: pipeline.NewBuilder(def), given: map[string]bool{},
 		queries: [...]string{byVector: "*"}, vector: query.Vector{K: defaultK}, window: defaultWindow,
 	}
-	p.options.Dialect = 2
+	p.options.Dialect = max(p.options.Dialect, 2)
 	for _, step := range []func() error{
 		p.parseSearch, p.parseVector, p.parseVectorOptions, p.parseRest, p.check, p.compileText, p.compileVector,
 	} {
@@ -58,7 +58,7 @@ func Parse(def *schema.Index, args [][]byte, _ call.Env) (call.Call, error) {
 			return nil, err
 		}
 	}
-	return p.build()
+	return p.build(env.RESP3)
 }
 
 // next consumes and notes the next argument if it is one of the keywords. Otherwise it returns "".

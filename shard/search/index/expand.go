@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/search/query"
 )
 
-// minAffixBytes is the size of the shortest prefix, suffix or infix that matches anything, as in Redis.
-const minAffixBytes = 2
+// DefaultMinAffix is the default of Request.MinAffix, as in Redis.
+const DefaultMinAffix = 2
 
 // Expansions remembers the terms that patterns match. It is valid for one view, whose entries keep their terms in the
 // index. The zero value is empty. It is not safe for concurrent use.
@@ -48,7 +48,7 @@ func (s *search) expand(set *termSet, space namespace, n *query.Node, pattern st
 		s.scanTerms(set, space, literal, func(term string) bool {
 			return (term != "" || space != words) && s.matchesWildcard(pattern, term)
 		})
-	case len(pattern) < minAffixBytes:
+	case len(pattern) < cmp.Or(s.request.MinAffix, DefaultMinAffix):
 	case n.Kind == query.Prefix:
 		s.scanTerms(set, space, pattern, func(string) bool { return true })
 	case n.Kind == query.Suffix:

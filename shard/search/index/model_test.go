@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/geohash"
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/search/document"
+	"github.com/troupedb/troupe/shard/search/scalar"
 	"github.com/troupedb/troupe/shard/search/work"
 )
 
@@ -217,7 +218,7 @@ func (g generator) numbers() modelQuery {
 func (g generator) circle() modelQuery {
 	center, meters := geohash.Point{Lon: 10 * g.Float64(), Lat: 10 * g.Float64()}, 1e6*g.Float64()
 	return modelQuery{fmt.Sprintf("@place:[%v %v %v m]", center.Lon, center.Lat, meters), func(d *modelDocument) bool {
-		point, err := document.ParsePoint([]byte(d.fields["place"]))
+		point, err := scalar.ParsePoint([]byte(d.fields["place"]))
 		return err == nil && geohash.Distance(center, geohash.Decode(geohash.Encode(point))) <= meters
 	}}
 }

@@ -28,6 +28,8 @@ type Request struct {
 	Query    *query.Query
 	Verbatim bool   // Terms are not stemmed.
 	Language string // in lower case, or empty for the index's default
+	// MinAffix is the size in bytes of the shortest prefix, suffix or infix that matches, or 0 for the default.
+	MinAffix int
 	// Slop limits the number of words between the terms of an intersection, if HasSlop is set.
 	Slop       int
 	HasSlop    bool

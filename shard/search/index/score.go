@@ -45,7 +45,7 @@ const (
 	saturationPlusOne  = float64(float32(2.2))
 	lengthWeight       = 0.75 // b
 	legacyLengthWeight = 0.5
-	defaultTanhFactor  = 4
+	DefaultTanhFactor  = 4
 )
 
 // scoring computes the scores of one request. It rounds each product explicitly before adding to it, because some
@@ -64,7 +64,7 @@ func newScoring(req *Request, stats Statistics) scoring {
 		scorer: req.Scorer, stats: stats, payload: req.Payload,
 		usesSpread:    req.Scorer.usesStatistics() && !req.Scorer.isStandardBM25(),
 		averageLength: float64(stats.Length) / float64(max(stats.Documents, 1)),
-		tanhFactor:    float64(cmp.Or(req.TanhFactor, defaultTanhFactor)),
+		tanhFactor:    float64(cmp.Or(req.TanhFactor, DefaultTanhFactor)),
 	}
 }
 

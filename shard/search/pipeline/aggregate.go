@@ -40,12 +40,17 @@ type CursorOptions struct {
 }
 
 // ParseAggregate is a call.Parser, whose Call is an *Aggregate.
-func ParseAggregate(def *schema.Index, args [][]byte, _ call.Env) (_ call.Call, err error) {
-	a, b := &Aggregate{options: call.NewOptions(def)}, NewBuilder(def)
+func ParseAggregate(def *schema.Index, args [][]byte, env call.Env) (_ call.Call, err error) {
+	a, b := &Aggregate{options: call.NewOptions(def, env)}, NewBuilder(def)
+	b.maxResults = a.options.Settings.MaxAggregateResults
 	for s := (&option.Scanner{Args: args, Pos: 3}); s.Len() > 0; {
 		if err := a.parseOption(b, s); err != nil {
 			return nil, err
 		}
+	}
+	b.Format, err = a.options.Format(env.RESP3)
+	if err != nil {
+		return nil, err
 	}
 	a.options.Request.Query, err = query.Parse(def, string(args[2]), a.options.Options)
 	if err != nil {
@@ -150,6 +155,9 @@ func (a *Aggregate) distribute(stages []stage) {
 		a.onNodes = append(a.onNodes, &arrangement{order: next.order, count: next.end()})
 		a.sent = slices.Concat(next.order, a.sent)
 	case *grouping:
+		if a.plan.Format != call.FirstMatch { // A group shows the matches of its first row, so the order matters.
+			return
+		}
 		if next.hasOnly(ignoresOrder) {
 			a.options.Request.Order.By, a.sent = index.Unordered, nil
 		}
@@ -192,7 +200,7 @@ func (a *Aggregate) Coordinate(parts call.Parts, budget *work.Budget, out *reply
 // Compute is like Coordinate, but returns the result instead of writing it.
 func (a *Aggregate) Compute(parts call.Parts, budget *work.Budget) (*Result, error) {
 	r := newRun(budget)
-	return a.plan.output.collect(r, r.chain(a.merge(r, parts), a.onCoordinator))
+	return a.plan.output.collect(r, r.chain(a.merge(r, parts), a.onCoordinator), a.plan.Format)
 }
 
 // normalization divides the scores in a slot by the highest of them.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/call"
 	"github.com/troupedb/troupe/shard/search/expr"
 	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/work"
@@ -16,7 +17,7 @@ import (
 const (
 	defaultSortedRows = 10
 	maxSortKeys       = 8
-	maxRows           = 1 << 31
+	maxRows           = call.MaxResults
 )
 
 type sortKey struct {
@@ -55,7 +56,7 @@ type arrangement struct {
 	limitsTotal   bool // The other rows do not count as matches.
 }
 
-func (a *arrangement) parseLimit(s *option.Scanner) error {
+func (a *arrangement) parseLimit(s *option.Scanner, maxResults int) error {
 	if s.Len() < 2 {
 		return reply.Error("LIMIT requires two arguments")
 	}
@@ -66,8 +67,8 @@ func (a *arrangement) parseLimit(s *option.Scanner) error {
 		return reply.Error("LIMIT needs two numeric arguments")
 	case count == 0 && offset != 0:
 		return reply.Error("The `offset` of the LIMIT must be 0 when `num` is 0")
-	case count > maxRows:
-		return option.Errorf("LIMIT exceeds maximum of %d", maxRows)
+	case count > maxResults:
+		return option.Errorf("LIMIT exceeds maximum of %d", maxResults)
 	case offset > maxRows:
 		return option.Errorf("OFFSET exceeds maximum of %d", maxRows)
 	}

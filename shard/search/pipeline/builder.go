@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/call"
 	"github.com/troupedb/troupe/shard/search/expr"
 	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/schema"
@@ -23,10 +24,11 @@ const errTooLong reply.Error = "ERR the steps of an aggregation may have at most
 // Builder parses the clauses of a pipeline. It resolves names only in Plan, so Input may be called until then.
 type Builder struct {
 	source
-	def     *schema.Index
-	stages  []stage
-	current *scope         // of the stage that is being bound
-	hidden  map[string]int // the slots of the hidden inputs
+	def        *schema.Index
+	maxResults int
+	stages     []stage
+	current    *scope         // of the stage that is being bound
+	hidden     map[string]int // the slots of the hidden inputs
 
 	// latest is the arrangement since the last GROUPBY, if any. As in RediSearch, SORTBY and LIMIT both change it, even
 	// if other clauses are between them.
@@ -38,7 +40,9 @@ type Builder struct {
 func NewBuilder(def *schema.Index) *Builder {
 	input := newScope()
 	input.reserve() // This is keySlot.
-	return &Builder{def: def, source: source{input: input}, current: input, hidden: map[string]int{}}
+	return &Builder{
+		def: def, source: source{input: input}, current: input, hidden: map[string]int{}, maxResults: maxRows,
+	}
 }
 
 // Input defines a property whose value the caller stores in each row, and returns its slot.
@@ -65,7 +69,7 @@ func (b *Builder) Parse(keyword string, s *option.Scanner) (known bool, err erro
 	case "SORTBY":
 		err = b.arrangement().parseSort(s)
 	case "LIMIT":
-		err = b.arrangement().parseLimit(s)
+		err = b.arrangement().parseLimit(s, b.maxResults)
 	default:
 		return false, nil
 	}
@@ -95,6 +99,9 @@ func (b *Builder) DefaultLimit(count int) {
 
 // Plan compiles the clauses. The Builder must not be used afterwards.
 func (b *Builder) Plan() (*Plan, error) {
+	if b.maxResults < maxRows {
+		b.stages = append(b.stages, &arrangement{count: b.maxResults, hasCount: true})
+	}
 	for _, s := range b.stages {
 		if err := s.bind(b); err != nil {
 			return nil, err
@@ -123,7 +130,7 @@ func (b *Builder) resolve(name string, mayLoad bool) (slot int, ok bool) {
 	switch f := b.def.Field(name); {
 	case f == nil:
 		return 0, false
-	case b.input.hasOthers, mayLoad && !f.Sortable:
+	case b.input.hasOthers, mayLoad && !f.Sortable, f.Sortable && b.Format != call.FirstMatch:
 		return b.loadField(name, name), true
 	case f.Sortable:
 		return b.addColumn(f, name), true

@@ -82,6 +82,6 @@ func (b *Builder) loadField(text, name string) int {
 		return b.addColumn(f, name)
 	}
 	slot := b.input.define(name)
-	b.fields = append(b.fields, loadedField{slot, path, isNumeric})
+	b.fields = append(b.fields, loadedField{slot, path, f, isNumeric})
 	return slot
 }

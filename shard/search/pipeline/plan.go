@@ -42,7 +42,7 @@ type Plan struct {
 func (p *Plan) Run(rows []Row, budget *work.Budget) (*Result, error) {
 	r := newRun(budget)
 	r.total = len(rows)
-	return p.output.collect(r, r.chain(r.deferred(func() ([]Row, error) { return rows, nil }), p.stages))
+	return p.output.collect(r, r.chain(r.deferred(func() ([]Row, error) { return rows, nil }), p.stages), p.Format)
 }
 
 // maxHeldBytes limits the memory of one run even without maxmemory.

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/call"
 	"github.com/troupedb/troupe/shard/search/expr"
 	"github.com/troupedb/troupe/shard/search/work"
 )
@@ -10,8 +11,9 @@ import (
 type Result struct {
 	Total int // the number of rows that there would be without the last LIMIT
 	// A row has a value for each name. After LOAD *, it ends with a list of further names and values.
-	Rows  []Row
-	names []string
+	Rows   []Row
+	names  []string
+	format call.Format
 }
 
 // Size estimates the memory of r in bytes.
@@ -28,7 +30,7 @@ func (r *Result) Size() (bytes int) {
 // Take moves up to count leading rows to a new Result. It stops early once those exceed maxBytes, and returns their
 // size.
 func (r *Result) Take(count, maxBytes int) (page *Result, bytes int) {
-	page = &Result{Total: r.Total, names: r.names}
+	page = &Result{Total: r.Total, names: r.names, format: r.format}
 	for len(r.Rows) > 0 && len(page.Rows) < count && bytes <= maxBytes {
 		page.Rows, bytes = append(page.Rows, r.Rows[0]), bytes+expr.SizeOf(r.Rows[0])
 		r.Rows[0], r.Rows = nil, r.Rows[1:]
@@ -46,7 +48,7 @@ func (r *Result) Write(out *reply.Writer, budget *work.Budget) error {
 	out.Map(5)
 	writeEmpty(out, "attributes")
 	out.Simple("format")
-	out.Simple("STRING")
+	out.Simple(r.format.Keyword())
 	out.Simple("results")
 	out.Array(len(r.Rows))
 	err := r.writeRows(out, budget, r.writeWrappedRow)
@@ -103,22 +105,27 @@ func (r *Result) writeRow(out *reply.Writer, row Row) {
 	for i, name := range r.names {
 		if row[i].Kind() != expr.KindMissing {
 			out.BulkString(name)
-			writeValue(out, row[i])
+			r.writeValue(out, row[i])
 		}
 	}
 	for _, v := range others {
-		writeValue(out, v)
+		r.writeValue(out, v)
 	}
 }
 
-func writeValue(out *reply.Writer, v expr.Value) {
-	switch v.Kind() {
-	case expr.KindNumber, expr.KindText:
+func (r *Result) writeValue(out *reply.Writer, v expr.Value) {
+	switch kind := v.Kind(); {
+	case v.Matches() != "":
+		r.format.WriteMatches(out, []byte(v.Matches()))
+	case kind == expr.KindNumber:
+		x, _ := v.Float()
+		r.format.WriteNumber(out, x)
+	case kind == expr.KindText:
 		out.BulkString(v.String())
-	case expr.KindList:
+	case kind == expr.KindList:
 		out.Array(len(v.Elements()))
 		for _, element := range v.Elements() {
-			writeValue(out, element)
+			r.writeValue(out, element)
 		}
 	default:
 		out.Null()

@@ -1,5 +1,7 @@
 package pipeline
 
+import "github.com/troupedb/troupe/shard/search/call"
+
 // A scope holds the properties of the rows before the first GROUPBY, or after one.
 type scope struct {
 	width int            // the number of slots
@@ -45,7 +47,7 @@ func (s *scope) has(name string) bool {
 }
 
 // collect reads a stream, and keeps the properties that belong in the reply.
-func (s *scope) collect(r *run, in stream) (*Result, error) {
+func (s *scope) collect(r *run, in stream, format call.Format) (*Result, error) {
 	var slots []int
 	for _, name := range s.names {
 		slots = append(slots, s.slots[name])
@@ -64,5 +66,5 @@ func (s *scope) collect(r *run, in stream) (*Result, error) {
 		}
 		return visible, nil
 	})
-	return &Result{Total: r.total, Rows: rows, names: s.names}, err
+	return &Result{Total: r.total, Rows: rows, names: s.names, format: format}, err
 }

@@ -16,6 +16,8 @@ const keySlot = 0
 
 // source describes how a hit becomes a row.
 type source struct {
+	// Format must be set before Builder.Plan is called.
+	Format  call.Format
 	input   *scope
 	columns []column
 	fields  []loadedField
@@ -30,6 +32,7 @@ type column struct {
 type loadedField struct {
 	slot      int
 	path      *schema.Path
+	field     *schema.Field // nil unless the path is in the schema
 	isNumeric bool
 }
 
@@ -178,11 +181,11 @@ func (l *Loader) fillColumns(position int) error {
 }
 
 func (l *Loader) readFields(doc document.Document) error {
-	doc.Work = &l.cost
+	doc.Work, doc.AllMatches = &l.cost, l.Format != call.FirstMatch
 	for _, f := range l.pending {
-		v, err := doc.Load(f.path, l.reader.Now())
+		v, err := doc.LoadField(f.path, f.field, l.reader.Now())
 		if err == nil {
-			err = l.count(len(v.Text))
+			err = l.count(v.Size())
 		}
 		if err != nil {
 			return err
@@ -190,30 +193,19 @@ func (l *Loader) readFields(doc document.Document) error {
 		if f.isNumeric {
 			v = v.AsNumber()
 		}
-		l.row[f.slot] = copyOf(v)
+		l.row[f.slot] = v.Copy()
 	}
 	return nil
 }
 
 func (l *Loader) readOthers(doc document.Document) error {
+	doc.AllMatches = l.Format != call.FirstMatch
 	var others []expr.Value
 	err := l.buffer.LoadAll(doc, l.reader.Now(), func(name []byte, v document.Value) {
 		if !l.input.has(string(name)) {
-			others = append(others, expr.Text(string(name)), copyOf(v))
+			others = append(others, expr.Text(string(name)), v.Copy())
 		}
 	})
 	l.row[l.input.othersSlot] = expr.List(others)
 	return err
-}
-
-func copyOf(v document.Value) expr.Value {
-	switch v.Kind {
-	case document.Null:
-		return expr.Null()
-	case document.Number:
-		return expr.Number(v.Number)
-	case document.Text:
-		return expr.Text(string(v.Text))
-	}
-	return expr.Value{}
 }

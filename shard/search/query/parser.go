@@ -40,7 +40,7 @@ type parser struct {
 // Parse parses a query for an index. The text of an error is the reply to the client. The result refers to the vectors
 // in the options.
 func Parse(def *schema.Index, input string, options Options) (*Query, error) {
-	p := parser{lexer: lexer{input: input, dialect: options.Dialect}, def: def, options: options}
+	p := parser{lexer: lexer{input: input, dialect: min(options.Dialect, 2)}, def: def, options: options}
 	p.countBytes(len(input))
 	p.advance()
 	q := &Query{Root: p.root()}

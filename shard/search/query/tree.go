@@ -1,4 +1,4 @@
-// Package query parses the query language of FT.SEARCH, FT.AGGREGATE and FT.HYBRID, in dialects 1 and 2. The parser
+// Package query parses the query language of FT.SEARCH, FT.AGGREGATE and FT.HYBRID, in dialects 1 to 4. The parser
 // resolves fields and parameters and removes stop words, so a syntax tree is valid for one schema. A tree is immutable.
 package query
 
@@ -9,7 +9,7 @@ import (
 
 // Options are the parts of a command that affect the parsing of its query.
 type Options struct {
-	Dialect     int // 1 or 2
+	Dialect     int // 1 to 4; the later ones have the syntax of dialect 2
 	Params      map[string][]byte
 	NoStopWords bool
 }

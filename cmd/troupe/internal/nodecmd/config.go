@@ -24,8 +24,8 @@ import (
 // unsafeToIgnore lists the unsupported directives that prevent startup, each with advice on what to do instead.
 var unsafeToIgnore = map[string]string{
 	"loadmodule": "Troupe cannot load modules, but has JSON, search, time series and the probabilistic types " +
-		"built in; replace their arguments with settings such as bf-error-rate and ts-retention-policy, and " +
-		"remove those of search and any other module that no client needs",
+		"built in; replace their arguments with settings such as bf-error-rate, ts-retention-policy and " +
+		"search-timeout, and remove any other module that no client needs",
 	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on " +
 		">PASSWORD ~* &* +@all -flushall`",
 	"sentinel": "Troupe does not need Sentinel and serves Sentinel clients itself; use a redis-server " +
@@ -107,9 +107,6 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 		return errors.New(advice)
 	}
 	f, value := flags.Lookup(d.Name), d.Value()
-	if f == nil && strings.HasPrefix(d.Name, "search-") {
-		return errors.New("search has no settings; remove the line, and pass DIALECT and TIMEOUT in queries instead")
-	}
 	if f == nil {
 		if found := cli.ClosestFlag(flags, d.Name); found != "" {
 			return fmt.Errorf("unknown directive; did you mean %s?", found)

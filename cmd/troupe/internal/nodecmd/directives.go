@@ -74,6 +74,8 @@ var foreignDirectives = []struct {
 var foreignValues = map[string]map[string]string{
 	"log-format":         {"legacy": "text", "logfmt": "text"},
 	"repl-diskless-load": {"flush-before-load": "disabled"},
+	"search-on-timeout":  {"return": "fail"},
+	"search-on-oom":      {"return": "fail", "ignore": "fail"},
 	// A node always hands off its shards before it stops, which is what this option requests in Valkey.
 	"shutdown-on-sigint":  {"failover": "default"},
 	"shutdown-on-sigterm": {"failover": "default"},
