@@ -79,6 +79,6 @@ func isIndexed(ks *keyspace.Keyspace, def *schema.Index, r data.Ref, work *int) 
 		return false
 	}
 	doc.Work = work
-	_, err := index.Analyze(def, "", doc)
-	return err == nil
+	record, err := index.Analyze(def, string(ks.Arena.Key(r)), doc)
+	return err == nil && record != nil
 }

@@ -10,6 +10,8 @@ import (
 const (
 	elementsPerDocument = 32
 	bytesPerElement     = 32
+	// Each operand of a filter can read the whole document, so a long filter counts as several indexes.
+	filterBytesPerIndex = 128
 )
 
 // KeyWork implements keyspace.IndexSource.
@@ -17,7 +19,8 @@ func (s *source) KeyWork(k *keyspace.Key, addedBytes int) int {
 	indexes, fields := 0, 0
 	for _, p := range s.parts {
 		if k.DB == 0 && p.index.def.Covers(k.Name) {
-			indexes, fields = indexes+1, fields+len(p.index.def.Fields)
+			indexes += 1 + len(p.index.def.Filter.Text)/filterBytesPerIndex
+			fields += len(p.index.def.Fields)
 		}
 	}
 	if indexes == 0 {

@@ -218,6 +218,6 @@ func sameIndex(a, b *schema.Index) bool {
 		return a.Name == b.Name && a.Path.String() == b.Path.String() && a.Type == b.Type &&
 			a.Vector.Format == b.Vector.Format
 	}
-	return a.OnJSON == b.OnJSON && slices.Equal(a.Prefixes, b.Prefixes) &&
+	return a.OnJSON == b.OnJSON && slices.Equal(a.Prefixes, b.Prefixes) && a.Filter.Text == b.Filter.Text &&
 		slices.EqualFunc(a.Fields, b.Fields, sameField)
 }

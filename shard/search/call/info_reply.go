@@ -39,6 +39,7 @@ func (in *Info) Write(out *reply.Writer, def *schema.Index, settings *Settings) 
 
 func describeDefinition(def *schema.Index) entries {
 	e := entries{"key_type", def.KeyType(), "prefixes", listOf(def.Prefixes)}
+	e.addIf(def.Filter.Text != "", "filter", def.Filter.Text)
 	e.addIf(def.Language != schema.DefaultLanguage, "default_language", def.Language)
 	e.addIf(def.LanguageField != nil, "language_field", def.LanguageField)
 	e.addIf(def.Score != 0, "default_score", def.Score)

@@ -63,7 +63,10 @@ func Cost(bytes int) int { return 1 + bytes/bytesPerUnit }
 
 // Evaluator evaluates expressions, and reuses its memory. It is not safe for concurrent use.
 type Evaluator struct {
-	Budget      *work.Budget
+	Budget *work.Budget
+	// Work counts the units of work of all evaluations. They fail once it exceeds MaxWork, unless that is 0.
+	Work, MaxWork int
+
 	row         []Value
 	stack       []Value // the arguments of the calls in progress
 	created     int     // see MaxCreatedBytes
@@ -76,8 +79,19 @@ func (ev *Evaluator) Evaluate(e *Expr, row []Value) (Value, error) {
 	return ev.evaluate(e)
 }
 
+// ErrTooMuchWork means that an Evaluator has exceeded its MaxWork.
+const ErrTooMuchWork reply.Error = "ERR the expression takes too much work"
+
+func (ev *Evaluator) spend(units int) error {
+	ev.Work += units
+	if ev.MaxWork > 0 && ev.Work > ev.MaxWork {
+		return ErrTooMuchWork
+	}
+	return ev.Budget.Spend(units)
+}
+
 func (ev *Evaluator) evaluate(e *Expr) (Value, error) {
-	if err := ev.Budget.Spend(1); err != nil {
+	if err := ev.spend(1); err != nil {
 		return Value{}, err
 	}
 	switch e.form {
@@ -144,5 +158,5 @@ func (ev *Evaluator) call(e *Expr) (Value, error) {
 	if err := ev.createdPeak.Reach(ev.Budget, ev.created); err != nil {
 		return Value{}, err
 	}
-	return result, ev.Budget.Spend(e.function.cost + Cost(SizeOf(args)+result.Size()))
+	return result, ev.spend(e.function.cost + Cost(SizeOf(args)+result.Size()))
 }

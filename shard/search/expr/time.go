@@ -55,7 +55,7 @@ func parseTime(args []Value) (Value, error) {
 	if err != nil || max(len(args[0].text), len(args[1].text)) > maxTimeBytes {
 		return Null(), err
 	}
-	t, err := timefmt.Parse(args[0].text, args[1].text)
+	t, err := timefmt.ParseInLocation(args[0].text, args[1].text, time.UTC) // Parse would use the node's zone for %Z.
 	if err != nil {
 		return Null(), nil
 	}

@@ -67,17 +67,25 @@ const usualTerms = 16
 
 // Analyze extracts and tokenizes the fields of a document. The record retains nothing of doc. An error means
 // that the document cannot be indexed. If doc.Work is set, it must point to 0, and receives the work of both Analyze
-// and Index.Add.
+// and Index.Add. The record is nil if the index's filter rejects the document.
 func Analyze(def *schema.Index, key string, doc document.Document) (*Record, error) {
+	if doc.Work == nil {
+		doc.Work = new(int) // All fields share one limit.
+	}
+	passes, err := doc.Passes(&def.Filter, key)
+	if !passes {
+		return nil, err
+	}
+	return analyze(def, key, doc)
+}
+
+func analyze(def *schema.Index, key string, doc document.Document) (*Record, error) {
 	a := analyzer{
 		Record: &Record{terms: make([]string, 0, usualTerms)}, def: def, stemmer: text.StemmerFor(doc.Language(def)),
 		indexes: make(map[string]termID, usualTerms), states: make([]termState, 0, usualTerms),
 	}
 	a.entry = entry{key: key, score: float32(doc.Score(def)), tokens: make([]token, 0, usualTerms), extras: &noExtras}
 	a.rare.expiry = doc.Expiry
-	if doc.Work == nil {
-		doc.Work = new(int) // All fields share one limit.
-	}
 	defer func() { *doc.Work += a.work() }()
 	var values document.Values
 	for i := range def.Fields {

@@ -38,6 +38,7 @@ func (x *Index) Args() [][]byte {
 	var a arguments
 	a.add(x.Name, "ON", x.KeyType())
 	a.addList("PREFIX", x.Prefixes)
+	a.addIf(x.Filter.Text != "", "FILTER", x.Filter.Text)
 	a.addIf(x.Language != DefaultLanguage, "LANGUAGE", x.Language)
 	a.addIf(x.LanguageField != nil, "LANGUAGE_FIELD", x.LanguageField)
 	a.addIf(x.Score != 1, "SCORE", x.Score)

@@ -35,6 +35,9 @@ func parse(args [][]byte) (*Index, error) {
 			return nil, err
 		}
 	}
+	if err := x.bindFilter(); err != nil {
+		return nil, err
+	}
 	return x, nil
 }
 
@@ -82,7 +85,9 @@ func (p *parser) option(keyword string) (err error) {
 	case "SKIPINITIALSCAN":
 		x.HasSkipInitialScan = true
 	case "ASYNC":
-	case "FILTER", "TEMPORARY":
+	case "FILTER":
+		return p.filter()
+	case "TEMPORARY":
 		return option.Unsupported(keyword)
 	default:
 		return option.Errorf("Unknown argument `%s`", p.Last())

@@ -28,6 +28,7 @@ type Index struct {
 	Name     string
 	OnJSON   bool
 	Prefixes []string // never empty; the prefix "" covers all keys
+	Filter   Filter
 	Fields   []Field
 
 	// Language and Score apply to documents that do not have their own. Language is one of Languages.

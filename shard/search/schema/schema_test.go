@@ -62,7 +62,7 @@ func TestLimitsAndUnsupportedOptions(t *testing.T) {
 		{strings.Repeat("x", MaxBytes), "limited to 1048576 bytes"},
 		{"SCHEMA v VECTOR FLAT 2 DIM 32769", "outside acceptable bounds"},
 		{"TEMPORARY 1", "ERR TEMPORARY is not supported"},
-		{"FILTER @a", "ERR FILTER is not supported"},
+		{"FILTER 1" + numbered("&&@f%d", maxFilterInputs+1) + " SCHEMA t TEXT", "limited to 128 fields"},
 		{"LANGUAGE Chinese", "ERR LANGUAGE chinese is not supported"},
 		{"SCHEMA t TEXT PHONETIC dm:en", "ERR PHONETIC is not supported"},
 	} {
