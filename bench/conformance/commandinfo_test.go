@@ -34,6 +34,7 @@ var allowedInfoDifferences = map[string]string{
 	"FT.EXPLAINCLI":           "declares its arity",
 	"FT.PROFILE":              "declares its arity",
 	"FT.SEARCH":               "declares its arity",
+	"FT.TAGVALS":              "declares its arity",
 	"FT.INFO":                 "declares its arity",
 	"FT.HYBRID":               "is newer than the recorded module",
 	"FT.SUGADD":               "declares its arity",

@@ -13,6 +13,7 @@ var Commands = []saga.Command{
 	{Spec: &listSpec, Run: list},
 	{Spec: &searchSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &aggregateSpec, Run: aggregate, ReadsSnapshot: true},
+	{Spec: &tagValuesSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &infoSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &hybridSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &explainSpec, Run: runQuery, ReadsSnapshot: true},

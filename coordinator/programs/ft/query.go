@@ -31,6 +31,7 @@ var parsers = map[string]call.Parser{
 	profileSpec.Name:    explain.ParseProfile,
 	hybridSpec.Name:     hybrid.Parse,
 	aggregateSpec.Name:  pipeline.ParseAggregate,
+	tagValuesSpec.Name:  call.ParseTagValues,
 }
 
 const (

@@ -6,6 +6,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/troupedb/troupe/shard/search/query"
+	"github.com/troupedb/troupe/shard/search/schema"
 )
 
 // ID identifies an entry of an index. IDs are dense, and that of a removed entry is reused.
@@ -46,6 +47,8 @@ type Request struct {
 	OnlyIDs bool
 	// WithDetails asks for Result.Details, which keeps the compiled query in memory.
 	WithDetails bool
+	// TagsOf, unless it is nil, asks for nothing but Result.Tags, which lists the tags of the matches in this field.
+	TagsOf *schema.Field
 }
 
 // All is the Limit of a request for every match.
@@ -75,7 +78,8 @@ const (
 type Result struct {
 	Total   int // the number of matches
 	Hits    []Hit
-	IDs     []ID // see Request.OnlyIDs
+	IDs     []ID     // see Request.OnlyIDs
+	Tags    []string // sorted; see Request.TagsOf
 	Details Details
 	// Profile is nil unless the budget has a profile.
 	Profile *ClauseProfile

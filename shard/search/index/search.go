@@ -50,6 +50,10 @@ func (x *Index) Match(req *Request, view View, stats Statistics, budget *work.Bu
 		return x.matchProfiled(req, view, stats, budget)
 	}
 	s := x.newSearch(req, view, newScoring(req, stats), budget)
+	if req.TagsOf != nil {
+		tags := s.tagsOfMatches(req.TagsOf.Number)
+		return Result{Tags: tags}, s.err
+	}
 	result := s.rank(s.applyKNN(s.candidates()))
 	if s.err != nil {
 		return Result{}, s.err
