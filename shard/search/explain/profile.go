@@ -22,6 +22,7 @@ type profiledCall struct {
 	def                 *schema.Index
 	env                 call.Env
 	isHybrid, isLimited bool
+	showsTimes          bool
 	began, parsed       time.Duration // by the clock of this node
 }
 
@@ -42,6 +43,7 @@ func ParseProfile(def *schema.Index, args [][]byte, env call.Env) (_ call.Call, 
 		return nil, reply.Error("No query string provided")
 	}
 	c := &profiledCall{def: def, env: env, isHybrid: command == "HYBRID", isLimited: isLimited}
+	c.showsTimes = call.NewOptions(def, env).Settings.ProfileClock
 	c.began = env.Host.Elapsed()
 	c.Call, err = profiledParsers[command](def, slices.Concat(args[:2], args[s.Pos:]), env)
 	c.parsed = env.Host.Elapsed()

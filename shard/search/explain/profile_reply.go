@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -23,7 +24,12 @@ type member struct {
 	value any
 }
 
-func writeValue(out *reply.Writer, value any) {
+func (m member) isTime() bool {
+	_, ok := m.value.(time.Duration)
+	return ok
+}
+
+func (c *profiledCall) write(out *reply.Writer, value any) {
 	switch v := value.(type) {
 	case string:
 		out.Simple(v[:min(len(v), maxTermBytes)])
@@ -34,13 +40,16 @@ func writeValue(out *reply.Writer, value any) {
 	case []any:
 		out.Array(len(v))
 		for _, element := range v {
-			writeValue(out, element)
+			c.write(out, element)
 		}
 	case object:
+		if !c.showsTimes {
+			v = slices.DeleteFunc(v, member.isTime)
+		}
 		out.Map(len(v))
 		for _, m := range v {
 			out.Simple(m.name)
-			writeValue(out, m.value)
+			c.write(out, m.value)
 		}
 	}
 }
@@ -68,7 +77,7 @@ func (c *profiledCall) writeProfile(out *reply.Writer, reports [][]byte, own *se
 		out.Raw(report)
 	}
 	out.Simple("Coordinator")
-	writeValue(out, c.describe(own))
+	c.write(out, c.describe(own))
 }
 
 func (s *profiledServer) report(withName bool) []byte {
@@ -90,7 +99,7 @@ func (s *profiledServer) report(withName bool) []byte {
 	if s.env.RESP3 {
 		out.Proto = reply.RESP3
 	}
-	writeValue(&out, report)
+	s.write(&out, report)
 	return out.Buf
 }
 

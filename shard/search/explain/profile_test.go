@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/search/call/calltest"
 	"github.com/troupedb/troupe/shard/search/explain"
 	"github.com/troupedb/troupe/shard/search/pipeline"
+	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/troupedb/troupe/shard/search/work"
 )
 
@@ -73,5 +74,16 @@ func TestProfileHasTheReplyOfItsQuery(t *testing.T) {
 		if !strings.HasPrefix(got, want) || strings.Count(got, "Shard ID") != 3 || h.Budget.Profile() != nil {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
+	}
+}
+
+func TestProfileWithoutTimes(t *testing.T) {
+	got := newIndex(t, 2).Do(func(def *schema.Index, args [][]byte, env call.Env) (call.Call, error) {
+		env.Settings = new(call.DefaultSettings)
+		env.Settings.ProfileClock = false
+		return explain.ParseProfile(def, args, env)
+	}, "FT.PROFILE i SEARCH QUERY fox")
+	if strings.Contains(strings.ToLower(got), "time") || !strings.Contains(got, "[Type Sorter Results processed 3]") {
+		t.Errorf("got %s", got)
 	}
 }
