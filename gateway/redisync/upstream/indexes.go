@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/engine"
@@ -32,10 +33,10 @@ func (set indexSet) addTable(table *keyspace.Definitions) error {
 }
 
 // readIndexes asks a master for its indexes.
-func (s *stagedData) readIndexes(conn *checkConn) error {
+func (s *stagedData) readIndexes(conn *checkConn, settings *config.Store) error {
 	source := newSourceIndexes()
 	err := source.addMaster(conn)
-	s.indexes, s.indexWarnings = source.indexes, source.warnings(source.indexes)
+	s.indexes, s.indexWarnings = source.indexes, source.warnings(source.indexes, settings)
 	return err
 }
 
@@ -52,7 +53,7 @@ func (l *masterLink) stageIndexes() error {
 	if err != nil {
 		return err
 	}
-	return l.staged.readIndexes(conn)
+	return l.staged.readIndexes(conn, l.job.Settings)
 }
 
 // indexes returns the cluster's indexes.
@@ -198,7 +199,7 @@ func (c *checker) compareIndexes() error {
 		if err != nil {
 			return err
 		}
-		c.job.updateIndexWarnings(outdated, source.warnings(local))
+		c.job.updateIndexWarnings(outdated, source.warnings(local, c.job.Settings))
 		differences = source.differences(local)
 		if len(differences) == 0 {
 			return nil

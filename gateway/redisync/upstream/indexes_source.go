@@ -1,13 +1,13 @@
 package upstream
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/resp/client"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
@@ -22,7 +22,6 @@ const (
 		"such as SKIPINITIALSCAN. An imported index can therefore have more documents, and FT.DROPINDEX refuses DD " +
 		"for it. To allow DD, drop the index after the switch and create it again. The cluster has lower limits " +
 		"on the size of a document, so compare hash_indexing_failures in FT.INFO before the switch."
-	dialectAdvice = "The cluster uses dialect 1, so add DIALECT to each query that needs another."
 )
 
 // sourceIndexes is what masters have reported about their search indexes.
@@ -30,14 +29,14 @@ type sourceIndexes struct {
 	indexes   indexSet
 	skipped   map[string]error // why an index cannot be imported, by the result of escapeLineBreaks for its name
 	isRefused bool             // A master has refused to list its indexes.
-	dialect   string           // a warning about the default dialect, or ""
+	settings  searchSettings
 }
 
 func newSourceIndexes() *sourceIndexes {
 	return &sourceIndexes{indexes: indexSet{}, skipped: map[string]error{}}
 }
 
-// addMaster reads the indexes and the default dialect of a master.
+// addMaster reads the indexes and the search settings of a master.
 func (s *sourceIndexes) addMaster(conn *checkConn) error {
 	list, err := conn.doOne(request{"FT._LIST"})
 	switch {
@@ -53,13 +52,7 @@ func (s *sourceIndexes) addMaster(conn *checkConn) error {
 			return err
 		}
 	}
-	config, err := conn.do(request{"CONFIG", "GET", "search-default-dialect"})
-	moduleConfig := make([]client.Value, 1)
-	if err == nil && len(config[0].Elems) == 0 {
-		moduleConfig, err = conn.do(request{"FT.CONFIG", "GET", "DEFAULT_DIALECT"})
-	}
-	s.dialect = cmp.Or(s.dialect, dialectWarning(config[0], moduleConfig[0]))
-	return err
+	return s.settings.addMaster(conn.do)
 }
 
 // addIndex reads an index, given the names that it may have.
@@ -85,28 +78,14 @@ func (s *sourceIndexes) addIndex(conn *checkConn, names ...string) error {
 	return nil
 }
 
-// dialectWarning returns a warning unless the default dialect is known to be 1. It takes the replies to CONFIG GET and
-// to FT.CONFIG GET, which has the setting before Redis 8.0.
-func dialectWarning(config, moduleConfig client.Value) string {
-	dialect := cmp.Or(string(replyElem(config, 1).Text), string(replyElem(replyElem(moduleConfig, 0), 1).Text))
-	hasNoSetting := dialect == "" && config.Kind != client.Error && isUnknownCommand(moduleConfig)
-	switch {
-	case dialect == "1", hasNoSetting:
-		return ""
-	case dialect == "":
-		return "The source does not report its search-default-dialect. " + dialectAdvice
-	}
-	return fmt.Sprintf("The source's search-default-dialect is %.10q. %s", dialect, dialectAdvice)
-}
-
 // warnings describes what the import has left out, given the cluster's indexes. A skipped index gets no warning if the
 // cluster has received its definition through the replication stream.
-func (s *sourceIndexes) warnings(local indexSet) (warnings []string) {
+func (s *sourceIndexes) warnings(local indexSet, settings *config.Store) (warnings []string) {
 	if s.isRefused {
 		warnings = append(warnings, refusedListWarning)
 	}
-	if s.dialect != "" && len(local)+len(s.skipped) > 0 {
-		warnings = append(warnings, s.dialect)
+	if len(local)+len(s.skipped) > 0 {
+		warnings = append(warnings, s.settings.warnings(settings)...)
 	}
 	missing, refusesDD := maps.Clone(s.skipped), false
 	for name, def := range local {
@@ -174,7 +153,7 @@ func (l *masterLink) refreshIndexes(set indexSet, names []string) (warnings []st
 		}
 	}
 	maps.Copy(set, source.indexes)
-	return source.warnings(set), nil
+	return source.warnings(set, l.job.Settings), nil
 }
 
 // updateIndexWarnings removes the outdated warnings from the status, and then adds the current ones. It logs

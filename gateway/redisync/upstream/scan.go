@@ -85,7 +85,7 @@ func (s *scanner) receive() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := s.staged.readIndexes(conn); err != nil {
+	if err := s.staged.readIndexes(conn, s.job.Settings); err != nil {
 		return err
 	}
 	if err := s.startListening(); err != nil {
