@@ -49,6 +49,7 @@ var allowedImporters = map[string][]string{
 	"github.com/tidwall/redcon":               {"shard/reply", "gateway/resp/client", "bench/load/resptest"},
 	"github.com/x448/float16":                 {"shard/data/vector"},
 	"github.com/zeebo/xxh3": {
+		"shard/search/lexicon",
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
 		"shard/types/suggestion", "shard/types/vectorset", "shard/data/centroid", "coordinator/batch",
 		"coordinator/programs",

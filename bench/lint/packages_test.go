@@ -57,6 +57,7 @@ var purePackages = []string{
 	"shard/search/highlight",
 	"shard/search/hybrid",
 	"shard/search/index",
+	"shard/search/lexicon",
 	"shard/search/nearest",
 	"shard/search/option",
 	"shard/search/pipeline",

@@ -33,7 +33,9 @@ func NewOptions(def *schema.Index, env Env) Options {
 	s := cmp.Or(env.Settings, &DefaultSettings)
 	return Options{
 		Options: query.Options{Dialect: s.Dialect}, Timeout: s.Timeout, Settings: s, def: def,
-		Request: index.Request{Scorer: s.Scorer, TanhFactor: s.TanhFactor, MinAffix: s.MinPrefix},
+		Request: index.Request{
+			Scorer: s.Scorer, TanhFactor: s.TanhFactor, MinAffix: s.MinPrefix,
+		},
 	}
 }
 
@@ -154,9 +156,11 @@ func (o *Options) parseWord(keyword string, s *option.Scanner) error {
 			return reply.Error("No such language")
 		}
 	case "EXPANDER":
-		if name := string(word); name != "DEFAULT" && name != "SBSTEM" {
-			return option.Unsupported("EXPANDER " + name)
+		expander, ok := index.ExpanderNamed(string(word))
+		if !ok {
+			return option.Unsupported("EXPANDER " + string(word))
 		}
+		o.Request.Expander = expander
 	case "PAYLOAD":
 		o.Request.Payload = word
 	}

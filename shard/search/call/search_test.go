@@ -134,7 +134,7 @@ func TestPathsShareOneLimitForEachDocument(t *testing.T) {
 func TestUnsupportedOptionsAreRefusedByName(t *testing.T) {
 	h := randomIndex(t, 1, 0)
 	for _, name := range []string{
-		"LANGUAGE chinese", "EXPANDER SYNONYM",
+		"LANGUAGE chinese", "EXPANDER custom",
 	} {
 		if got := search(h, "* "+name); got != "-ERR "+name+" is not supported" {
 			t.Errorf("%s: got %s", name, got)

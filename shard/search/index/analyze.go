@@ -53,6 +53,7 @@ type analyzer struct {
 	buffer   []byte
 	sortable []sortableText
 
+	soundByWord                  map[termID]string
 	position, textBytes, strings int
 }
 
@@ -115,7 +116,7 @@ func (a *analyzer) work() int {
 	const perDocument, perToken, perValue, textBytesPerUnit, vectorBytesPerUnit = 32, 4, 10, 8, 32
 	textBytes := len(a.key) + min(a.textBytes, MaxTextBytes) + len(a.rare.payload)
 	return perDocument + a.strings + perToken*len(a.tokens) + perValue*(len(a.terms)+len(a.numbers)) +
-		textBytes/textBytesPerUnit + a.vectors.blobBytes/vectorBytesPerUnit
+		textBytes/textBytesPerUnit + a.vectors.blobBytes/vectorBytesPerUnit + phoneticWork*len(a.soundByWord)
 }
 
 func (a *analyzer) isTooLarge() bool {
@@ -255,18 +256,43 @@ func (a *analyzer) addTexts(f *schema.Field, values [][]byte) {
 // minStemmedBytes is the size of the shortest word of a document that is stemmed. It does not apply to queries.
 const minStemmedBytes = 4
 
-// addWord adds the word whose key is in the buffer, and its stem if that differs.
+// addWord adds the word whose key is in the buffer, its stem if that differs, and its sound in a phonetic field.
 func (a *analyzer) addWord(f *schema.Field) {
 	word, _ := a.intern()
 	a.position++
 	a.length = saturatingSum(a.length, wordFrequency(f))
 	a.addToken(word, f, wordFrequency(f))
+	if f.Phonetic != "" {
+		a.addSound(word, f)
+	}
 	if f.NoStem || len(a.terms[word])-len(words) < minStemmedBytes {
 		return
 	}
 	stem := a.stemOf(word)
 	if stem != word {
 		a.addToken(stem, f, stemFrequency(f))
+	}
+}
+
+// minPhoneticBytes is like minStemmedBytes for phonetic codes.
+const minPhoneticBytes = 3
+
+// phoneticWork is the work of computing a phonetic code.
+const phoneticWork = 40
+
+func (a *analyzer) addSound(word termID, f *schema.Field) {
+	if a.soundByWord == nil {
+		a.soundByWord = map[termID]string{}
+	}
+	code, found := a.soundByWord[word]
+	if whole := a.terms[word][len(words):]; !found && len(whole) >= minPhoneticBytes {
+		code = text.PhoneticCode(whole)
+		a.soundByWord[word] = code
+	}
+	if code != "" {
+		a.setKey(sounds, code)
+		sound, _ := a.intern()
+		a.addToken(sound, f, wordFrequency(f))
 	}
 }
 

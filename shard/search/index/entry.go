@@ -12,15 +12,18 @@ import (
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
-// termID identifies a term, which is a word, a stem, a tag, or the absence of a field.
+// termID identifies a term, which is a word, a stem, a phonetic code, a tag, or the absence of a field.
 type termID = uint32
 
 // namespace starts the key of a term in the dictionary, and is followed by its text.
 type namespace string
 
 const (
-	words namespace = "w"
-	stems namespace = "s"
+	words  namespace = "w"
+	stems  namespace = "s"
+	sounds namespace = "p" // phonetic codes
+	// Synonym groups are only in statistics, because entries do not depend on them.
+	synonymGroups namespace = "g"
 )
 
 func tagsOf(field int) namespace    { return namespace([]byte{'t', byte(field >> 8), byte(field)}) }
@@ -28,7 +31,9 @@ func absenceOf(field int) namespace { return namespace([]byte{'a', byte(field >>
 
 func (n namespace) key(text string) string { return string(n) + text }
 
-func isWordOrStem(key string) bool { return key[0] == words[0] || key[0] == stems[0] }
+func isFromText(key string) bool {
+	return key[0] == words[0] || key[0] == stems[0] || key[0] == sounds[0]
+}
 
 // textOf returns the form in which clients see a term.
 func textOf(key string) string {
@@ -37,12 +42,16 @@ func textOf(key string) string {
 		return key[len(words):]
 	case stems[0]:
 		return "+" + key[len(stems):]
+	case sounds[0]:
+		return "<" + key[len(sounds):]
+	case synonymGroups[0]:
+		return "~" + key[len(synonymGroups):]
 	}
 	return key[len(tagsOf(0)):]
 }
 
 // token is one occurrence of a term. From the highest bits down, it has the term, its position in the document, and
-// the TextNumber of its field. Only words and stems have the last two. Positions start at 1.
+// the TextNumber of its field. Only the terms of text have the last two. Positions start at 1.
 type token uint64
 
 const maxPosition = 1<<24 - 1

@@ -165,7 +165,7 @@ func (x *explainer) scored(text string, frequency, rarity float64) scoredTerm {
 }
 
 func (x *explainer) words(c *wordClause) (terms []scoredTerm) {
-	c.each(x.search, x.entry, func(t *queryTerm, tokens []token) {
+	c.eachKey(x.search, x.entry, func(t *queryTerm, tokens []token) {
 		if !c.evaluateTerm(x.search, x.entry, t, tokens, false).matches {
 			return
 		}

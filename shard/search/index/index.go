@@ -16,6 +16,7 @@ type Index struct {
 	def                      *schema.Index
 	textFields               []textField // by TextNumber
 	allFields, stemmedFields fieldSet
+	phoneticFields           fieldSet
 
 	entries    table[entry]
 	terms      table[term]
@@ -56,6 +57,9 @@ func New(def *schema.Index) *Index {
 func (x *Index) addTextField(f *schema.Field) {
 	x.textFields = append(x.textFields, textField{f.Number, float64(wordFrequency(f)), float64(stemFrequency(f))})
 	x.allFields.add(f.TextNumber)
+	if f.Phonetic != "" {
+		x.phoneticFields.add(f.TextNumber)
+	}
 	if !f.NoStem {
 		x.stemmedFields.add(f.TextNumber)
 	}

@@ -18,7 +18,7 @@ func expectedEntries(key string) int {
 		longestSharedTag, entriesPerTag   = 11, 4
 	)
 	switch {
-	case isWordOrStem(key) && len(key) <= longestSharedWord:
+	case isFromText(key) && len(key) <= longestSharedWord:
 		return entriesPerWord
 	case len(key) <= longestSharedTag:
 		return entriesPerTag
@@ -78,7 +78,7 @@ func (s *Size) countEntry(e *entry, sign int) {
 
 func (s *Size) countTerm(key string, sign int) {
 	s.TermBytes += sign * (termBytes + len(key))
-	if isWordOrStem(key) {
+	if isFromText(key) {
 		s.Terms += sign
 	}
 }

@@ -95,12 +95,10 @@ func (s *search) compileProfiled(n *query.Node, fields fieldSet) clause {
 
 func (s *search) profileTerms(sets []*termSet) (terms []TermProfile) {
 	for _, set := range sets {
-		for i := 0; i < len(set.terms) && s.err == nil; i++ {
-			list := s.terms.at(set.terms[i].id).postings
-			if n := list.countWithin(s.view.Entries); n > 0 {
-				terms = appendWithin(s, terms, TermProfile{textOf(set.terms[i].key), int(n)})
+		for key, n := range set.documentCounts(s) {
+			if n > 0 {
+				terms = appendWithin(s, terms, TermProfile{textOf(key), int(n)})
 			}
-			s.spend(list.work())
 		}
 	}
 	sortWithin(s, terms, func(a, b TermProfile) int { return s.compareText(a.Text, b.Text) })

@@ -5,6 +5,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/troupedb/troupe/shard/search/lexicon"
 	"github.com/troupedb/troupe/shard/search/query"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
@@ -27,7 +28,9 @@ type View struct {
 // Request describes a search. Several goroutines may use it at once.
 type Request struct {
 	Query    *query.Query
-	Verbatim bool   // Terms are not stemmed.
+	Verbatim bool // Terms are not expanded.
+	Expander Expander
+	Synonyms lexicon.Synonyms
 	Language string // in lower case, or empty for the index's default
 	// MinAffix is the size in bytes of the shortest prefix, suffix or infix that matches, or 0 for the default.
 	MinAffix int

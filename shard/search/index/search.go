@@ -31,6 +31,7 @@ type search struct {
 	readsShapes   bool
 	profile       *ClauseProfile // of the clause that is being compiled, or nil without a profile
 	matched       []*queryTerm   // reused by Details.Words
+	tokens        []token        // reused by termSet.eachKey
 	positionStack
 }
 
@@ -203,7 +204,7 @@ func (m TermMatcher) Terms(id ID) (terms []string, err error) {
 	s := m.search
 	for i := 0; i < len(s.termSets) && s.err == nil; i++ {
 		start := len(terms)
-		s.termSets[i].each(s, s.entries.at(id), func(t *queryTerm, _ []token) {
+		s.termSets[i].eachKey(s, s.entries.at(id), func(t *queryTerm, _ []token) {
 			terms = appendWithin(s, terms, textOf(t.key))
 		})
 		sortWithin(s, terms[start:], strings.Compare)

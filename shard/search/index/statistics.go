@@ -32,10 +32,8 @@ func (x *Index) Statistics(req *Request, view View, budget *work.Budget) (Statis
 	stats := Statistics{Documents: view.Entries.GetCardinality(), Length: view.Length}
 	s, bytes := x.newSearch(req, view, scoring{scorer: Unscored}, budget), 0
 	for _, set := range s.termSets {
-		for i := 0; i < len(set.terms) && s.err == nil; i++ {
-			key, list := set.terms[i].key, x.terms.at(set.terms[i].id).postings
-			units := list.work()
-			if n := list.countWithin(view.Entries); n > 0 && stats.frequencies[key] == 0 {
+		for key, n := range set.documentCounts(s) {
+			if n > 0 && stats.frequencies[key] == 0 {
 				stats.count(key, n)
 				bytes += len(key)
 				s.reserve(mapElementBytes)
@@ -43,7 +41,6 @@ func (x *Index) Statistics(req *Request, view View, budget *work.Budget) (Statis
 			if bytes > MaxStatisticsBytes {
 				return Statistics{}, errTooManyTerms
 			}
-			s.spend(units)
 		}
 	}
 	return stats, s.err

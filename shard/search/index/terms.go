@@ -132,7 +132,7 @@ func (c *termSet) each(s *search, e *entry, f func(*queryTerm, []token)) {
 	}
 }
 
-// wordClause matches a word, a stem or the words that fit a pattern. The best of them gives the score.
+// wordClause matches one term, a synonym group, or the words that fit a pattern, of which the best gives the score.
 type wordClause struct {
 	termSet
 	key       string // empty for a pattern
@@ -141,32 +141,30 @@ type wordClause struct {
 }
 
 func (s *search) compileWord(n *query.Node, fields fieldSet) clause {
-	word := text.Lower(n.Text)
 	if n.Kind != query.Term {
 		c := &wordClause{fields: fields, documents: everyEntry}
-		s.expandOnce(&c.termSet, words, n, word)
+		s.expandOnce(&c.termSet, words, n, text.Lower(n.Text))
 		return c
 	}
-	exact := s.compileKey(words.key(word), fields)
-	stemmed := fields.and(s.stemmedFields)
-	if n.Verbatim || s.request.Verbatim || stemmed == (fieldSet{}) {
-		return exact
+	s.spend(s.expansionWork(s.request))
+	forms := s.appendForms(make([]form, 0, 4), s.request, n, fields)
+	if len(forms) == 1 {
+		return s.compileKey(forms[0].key, forms[0].fields)
 	}
-	if fields != s.allFields { // As in Redis, a search of all fields also finds the bare stem in NOSTEM fields.
-		fields = stemmed
+	c := &union{make([]clause, 0, len(forms))}
+	for i := 0; i < len(forms) && s.err == nil; i++ {
+		c.children = append(c.children, s.compileKey(forms[i].key, forms[i].fields))
 	}
-	// A word that is its own stem is indexed only as a word.
-	stem := text.StemmerFor(cmp.Or(s.request.Language, s.def.Language)).Stem(word)
-	forms := []clause{exact, s.compileKey(stems.key(stem), fields)}
-	if stem != word {
-		forms = append(forms, s.compileKey(words.key(stem), fields))
-	}
-	return &union{forms}
+	return c
 }
 
 func (s *search) compileKey(key string, fields fieldSet) clause {
 	c := &wordClause{key: key, fields: fields, documents: int(s.scoring.stats.frequencies[key])}
-	s.include(&c.termSet, key)
+	if isGroupKey(key) {
+		s.includeGroup(&c.termSet, key)
+	} else {
+		s.include(&c.termSet, key)
+	}
 	s.finish(&c.termSet)
 	return c
 }
@@ -182,7 +180,7 @@ func (c *wordClause) evaluate(s *search, e *entry, locate bool) (best outcome) {
 		s.spend(2 + len(tokens)/tokensPerUnit)
 		return c.evaluateTerm(s, e, &c.terms[0], tokens, locate)
 	}
-	c.each(s, e, func(t *queryTerm, tokens []token) {
+	c.eachKey(s, e, func(t *queryTerm, tokens []token) {
 		o := c.evaluateTerm(s, e, t, tokens, locate)
 		best.matches, best.score = best.matches || o.matches, max(best.score, o.score)
 	})

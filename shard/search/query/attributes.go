@@ -43,9 +43,7 @@ func (p *parser) setAttribute(n *Node, name, value string) {
 	case "phonetic":
 		var enabled bool
 		enabled, valid = parseBool(value)
-		if enabled {
-			p.reject("field does not support phonetics")
-		}
+		n.HasPhonetic, n.NoPhonetic = true, !enabled
 	default:
 		i := slices.IndexFunc(p.vectors, func(v *vectorClause) bool { return &v.Vector == n.Vector })
 		if i < 0 {
@@ -62,4 +60,19 @@ func (p *parser) setAttribute(n *Node, name, value string) {
 func parseBool(s string) (value, ok bool) {
 	value = s == "1" || strings.EqualFold(s, "true")
 	return value, value || s == "0" || strings.EqualFold(s, "false")
+}
+
+// checkPhonetic rejects the attribute $phonetic unless one of the term's fields is phonetic. nil stands for all fields.
+func (p *parser) checkPhonetic(n *Node, fields []int) {
+	if !n.HasPhonetic || n.Kind != Term || n.Verbatim {
+		return
+	}
+	isPhonetic := func(field int) bool { return p.def.Fields[field].Phonetic != "" }
+	found := slices.ContainsFunc(fields, isPhonetic)
+	for i := 0; fields == nil && !found && i < len(p.def.Fields); i++ {
+		found = isPhonetic(i)
+	}
+	if !found {
+		p.reject("field does not support phonetics")
+	}
 }

@@ -52,7 +52,7 @@ func Parse(def *schema.Index, input string, options Options) (*Query, error) {
 		return nil, p.err
 	}
 	q.Yields = p.finishVectors()
-	p.checkEmptyTerms(q.Root, nil)
+	p.checkTerms(q.Root, nil)
 	if p.invalid != nil {
 		return nil, p.invalid
 	}
@@ -285,18 +285,19 @@ func (p *parser) prefixed(kind Kind, level precedence) *Node {
 	return p.node(kind, operand)
 }
 
-// checkEmptyTerms rejects a search for the empty string in fields that do not index it.
-func (p *parser) checkEmptyTerms(n *Node, fields []int) {
+// checkTerms rejects a search for the empty string or for a sound in fields that do not index it.
+func (p *parser) checkTerms(n *Node, fields []int) {
 	if n.Kind == Tags {
 		fields = []int{n.Field}
 	} else if n.TextFields != nil {
 		fields = n.TextFields
 	}
+	p.checkPhonetic(n, fields)
 	indexesEmpty := func(field int) bool { return p.def.Fields[field].IndexEmpty }
 	if n.Kind == Term && n.Text == "" && len(fields) > 0 && !slices.ContainsFunc(fields, indexesEmpty) {
 		p.reject("Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
 	}
 	for _, child := range n.Children {
-		p.checkEmptyTerms(child, fields)
+		p.checkTerms(child, fields)
 	}
 }

@@ -52,8 +52,12 @@ const (
 // Node is a clause of a query. A field is identified by its position in the schema.
 type Node struct {
 	Kind     Kind
-	Verbatim bool // The term is not stemmed.
+	Verbatim bool // The term is not expanded.
 	InOrder  bool
+	// HasPhonetic is set if the node has the attribute $phonetic, and NoPhonetic if that is false. It applies to a
+	// Term.
+	HasPhonetic, NoPhonetic bool
+
 	Edits    uint8 // the largest Levenshtein distance
 	IsJoined bool  // The query gave the tag as several words.
 	OpenMin  bool  // The query gave the number before Min, and excluded it.

@@ -98,6 +98,7 @@ func (a *arguments) addField(f *Field) {
 	}
 	a.addIf(f.Type == Text && f.Weight != 1, "WEIGHT", f.Weight)
 	a.addIf(f.NoStem, "NOSTEM")
+	a.addIf(f.Phonetic != "", "PHONETIC", f.Phonetic)
 	a.addIf(f.Separator != 0, "SEPARATOR", string([]byte{f.Separator}))
 	a.addIf(f.CaseSensitive, "CASESENSITIVE")
 	a.addIf(f.WithSuffixTrie, "WITHSUFFIXTRIE")

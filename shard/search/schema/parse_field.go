@@ -2,6 +2,7 @@ package schema
 
 import (
 	"math"
+	"slices"
 
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/option"
@@ -112,7 +113,7 @@ func (p *parser) stringOptions(f *Field) (err error) {
 				err = option.Bad("weight", option.ErrType)
 			}
 		case f.Type == Text && keyword == "PHONETIC":
-			err = option.Unsupported(keyword)
+			f.Phonetic, err = p.phoneticMatcher()
 		case f.Type == Tag && keyword == "CASESENSITIVE":
 			f.CaseSensitive = true
 		case f.Type == Tag && keyword == "SEPARATOR":
@@ -123,6 +124,19 @@ func (p *parser) stringOptions(f *Field) (err error) {
 		}
 	}
 	return err
+}
+
+// phoneticMatcher reads the value of PHONETIC. As in Redis, its language has no effect.
+func (p *parser) phoneticMatcher() (string, error) {
+	matcher, err := p.Text()
+	switch {
+	case err != nil:
+		return "", reply.Error("PHONETIC requires an argument")
+	case !slices.Contains([]string{"dm:en", "dm:fr", "dm:pt", "dm:es"}, matcher):
+		return "", reply.Error("Matcher Format: <2 chars algorithm>:<2 chars language>. Support algorithms: double " +
+			"metaphone (dm). Supported languages: English (en), French (fr), Portuguese (pt) and Spanish (es)")
+	}
+	return matcher, nil
 }
 
 func (p *parser) separator() (byte, error) {

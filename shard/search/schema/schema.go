@@ -112,6 +112,7 @@ type Field struct {
 	TextNumber int // the position among the Text fields, which is below MaxTextFields
 	Weight     float64
 	NoStem     bool
+	Phonetic   string // the matcher, such as dm:en, or ""
 
 	// These apply to a Tag field.
 	Separator     byte // 0 if values are not split

@@ -64,7 +64,7 @@ func TestLimitsAndUnsupportedOptions(t *testing.T) {
 		{"TEMPORARY 1", "ERR TEMPORARY is not supported"},
 		{"FILTER 1" + numbered("&&@f%d", maxFilterInputs+1) + " SCHEMA t TEXT", "limited to 128 fields"},
 		{"LANGUAGE Chinese", "ERR LANGUAGE chinese is not supported"},
-		{"SCHEMA t TEXT PHONETIC dm:en", "ERR PHONETIC is not supported"},
+		{"SCHEMA t TEXT PHONETIC", "PHONETIC requires an argument"},
 	} {
 		if _, err := parseLine("i " + c[0]); err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%.50s: got %v, want %s", c[0], err, c[1])
