@@ -38,13 +38,15 @@ func TestCursorShowsOneSnapshotThroughAllNodes(t *testing.T) {
 	local, remote := dialAs(t, nodes[0]), dialAs(t, nodes[1])
 	id := openCursor(local, aggregateByOne)
 	remote.expect("FT.INFO i", "index_total 1")
+	remote.expect("FT.CREATE j SCHEMA t TAG", "OK")
+	remote.expect("FT.INFO j", "global_total 1 index_capacity 128 index_total 0")
 	local.expect("DEL doc:1 doc:2", "2")
 	local.expect("FT.CURSOR READ i "+id, "n 1 "+id)
 	remote.expect("FT.CURSOR READ i "+id, "n 2 "+id)
 	if got := do(t, clients[1], "FT.CURSOR", "READ", "i", id); !strings.Contains(got, "extra_attributes") {
 		t.Errorf("a client of RESP3 got %s", got)
 	}
-	remote.expect("FT.CURSOR READ i "+id, "n 4 0")
+	remote.expect("FT.CURSOR READ i "+id+" COUNT 2", "n 4 0")
 	remote.expect("FT.CURSOR READ i "+id, "Cursor not found")
 
 	local.expect("MULTI", "OK")

@@ -27,7 +27,7 @@ func TestSearchSettings(t *testing.T) {
 	c.expect("FT.SEARCH i @n>=0 NOCONTENT WITHSCORES", "5 doc:0 0 doc:1 0")
 	c.expect("FT.INFO i", "index_capacity 1 ")
 	openCursor(c, aggregateByOne)
-	c.expect(aggregateByOne, "Too many cursors")
+	c.expect(aggregateByOne, "INDEX_CURSOR_LIMIT of 1 ")
 	d := call.Decoder{Rest: settings.Load().Append(nil)}
 	if got := *d.Settings(); got != *settings.Load() {
 		t.Errorf("other nodes receive %+v", got)

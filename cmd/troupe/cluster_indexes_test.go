@@ -24,6 +24,9 @@ func TestIndexesAreVisible(t *testing.T) {
 		{statusOf(t, node, "--json"), `"indexes": \[\s+{\s+"name": "a:b%2C%FF",\s+"documents": 2,\s+` +
 			`"bytes": [1-9]\d*,\s+"failures": 1,\s+"progress": 1\s`},
 		{c.Info("troupe_index0"), `^name=a:b%2C%FF,documents=2,bytes=[1-9]\d*,failures=1,percent_indexed=100$`},
+		{c.Info("search_fields_numeric"), `^Numeric=1,IndexErrors=1$`},
+		{c.Info("search_errors_indexing_failures"), `^1$`},
+		{c.Info("search_used_memory_indexes"), `^[1-9]`},
 		{metrics, `\ntroupe_index_documents{index="a:b%2C%FF"} 2\n`},
 		{metrics, `\ntroupe_index_memory_bytes{.*} [1-9]`},
 		{metrics, `\ntroupe_index_failures{.*} 1\n`},

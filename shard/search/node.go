@@ -50,6 +50,8 @@ type Node struct {
 	pins    list.List               // of *pin, oldest first
 	writers list.List               // of *registration, oldest first
 	opened  uint64                  // the number of writers that have opened
+	// lastFailure is the time of the latest indexing failure. Each has its own, so that FT.INFO can tell their order.
+	lastFailure int64
 }
 
 // NewNode returns a node without sources. SetTopology must precede the first search.
@@ -214,7 +216,8 @@ func (n *Node) Decode(encoded []byte) (*schema.Index, error) {
 
 // IndexStatus describes a node's share of an index.
 type IndexStatus struct {
-	Name string
+	Name   string
+	Fields []schema.Field
 	// Bytes is what the index adds to the size of the shards that the node serves.
 	Bytes     int64
 	call.Info // without Size and Cursors
@@ -237,7 +240,7 @@ func (n *Node) Indexes() (list []IndexStatus) {
 
 // statusLocked adds up the parts. The caller must hold Node.mu.
 func (x *servedIndex) statusLocked() IndexStatus {
-	status := IndexStatus{Name: x.def.Name, Info: call.Info{Queries: int(x.queries.Load())}}
+	status := IndexStatus{Name: x.def.Name, Fields: x.def.Fields, Info: call.Info{Queries: int(x.queries.Load())}}
 	for _, p := range x.parts {
 		status.Bytes += p.bytes.Load()
 		status.Documents += int(p.count.Load())

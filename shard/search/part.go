@@ -2,6 +2,7 @@ package search
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -112,7 +113,8 @@ func (p *part) analyze(key string, r data.Ref) *index.Record {
 	if err != nil {
 		s.node.mu.Lock()
 		defer s.node.mu.Unlock()
-		p.failures.Record(key, err, s.ks.Now())
+		s.node.lastFailure = max(time.UnixMilli(s.ks.Now()).UnixMicro(), s.node.lastFailure+1)
+		p.failures.Record(key, err, s.node.lastFailure)
 	}
 	return record
 }

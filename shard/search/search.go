@@ -191,7 +191,11 @@ func (s *Search) Info() (call.Info, error) {
 		return call.Info{}, err
 	}
 	info := s.status().Info
-	info.Cursors = s.node.Cursors.Count(s.index.def)
+	cursors := s.node.Cursors.Counts()
+	info.Cursors = cursors[s.index.def.ID]
+	for _, x := range s.summary.indexes {
+		info.AllCursors += cursors[x.def.ID]
+	}
 	err := s.Inspect(func(x *index.Index) error {
 		info.Size = x.Size()
 		return nil

@@ -142,6 +142,10 @@ var sections = []section{
 	{"cluster", "Cluster", true, false, clusterSection},
 	{"keyspace", "Keyspace", true, true, keyspaceSection},
 	{"keysizes", "Keysizes", true, true, keysizesSection},
+	{"search_indexes", "search_indexes", false, false, searchIndexesSection},
+	{"search_fields_statistics", "search_fields_statistics", false, false, searchFieldsSection},
+	{"search_memory", "search_memory", false, false, searchMemorySection},
+	{"search_warnings_and_errors", "search_warnings_and_errors", false, false, searchErrorsSection},
 	{totalsSectionName, "Cluster_totals", false, true, totalsSection},
 }
 
@@ -313,5 +317,8 @@ func wantedSections(args [][]byte) func(*section) bool {
 			named[name] = true
 		}
 	}
-	return func(s *section) bool { return all || wantDefault && s.inDefault || named[s.name] }
+	wantSearch := named["modules"] || named["search"]
+	return func(s *section) bool {
+		return all || wantDefault && s.inDefault || named[s.name] || wantSearch && strings.HasPrefix(s.name, "search_")
+	}
 }

@@ -18,6 +18,8 @@ type Info struct {
 	Failures                   Failures
 	// Queries counts the calls that the node has coordinated, and Cursors those of its cursors that are open.
 	Queries, Cursors int
+	// AllCursors also counts the cursors of the other indexes that still exist.
+	AllCursors int
 }
 
 // Failures counts the documents that could not be indexed. The zero value is empty. Use Add to make a copy.
@@ -35,7 +37,7 @@ type failure struct {
 // maxFailedKeyBytes limits how much of a key's name is kept.
 const maxFailedKeyBytes = 1024
 
-// Record counts an error of index.Analyze, at a time in Unix milliseconds.
+// Record counts an error of index.Analyze, at a time in Unix microseconds.
 func (fs *Failures) Record(key string, err error, now int64) {
 	f := failure{1, int(now), err.Error(), strings.Clone(key[:min(len(key), maxFailedKeyBytes)])}
 	fs.total.add(f)
@@ -46,6 +48,9 @@ func (fs *Failures) Record(key string, err error, now int64) {
 
 // Count returns the number of failures.
 func (fs *Failures) Count() int { return fs.total.count }
+
+// CountIn returns the number of failures that a field has caused.
+func (fs *Failures) CountIn(position int) int { return fs.field(position).count }
 
 // Add adds the failures of other documents.
 func (fs *Failures) Add(other Failures) {
@@ -74,7 +79,7 @@ func (in *Info) counters() []*int {
 	return []*int{
 		&in.Documents, &in.Backfills, &in.Scanned, &in.ToScan, &in.Queries, &in.Cursors, &s.Entries, &s.Terms,
 		&s.Postings, &s.Positions, &s.EntryBytes, &s.TermBytes, &s.PostingBytes, &s.ColumnBytes, &s.VectorBytes,
-		&s.ShapeBytes, &s.Unlinked,
+		&s.ShapeBytes, &s.Unlinked, &s.Vectors, &in.AllCursors,
 	}
 }
 

@@ -90,7 +90,7 @@ func (in *Info) describeSize() entries {
 		"num_docs", in.Documents,
 		"max_doc_id", in.Documents,
 		"num_terms", s.Terms,
-		"num_records", s.Postings,
+		"num_records", s.Postings + s.Vectors,
 		"inverted_sz_mb", ratio(s.PostingBytes, mb),
 		"vector_index_sz_mb", ratio(s.VectorBytes, mb),
 		"total_inverted_index_blocks", 0,
@@ -124,7 +124,7 @@ func (in *Info) describeActivity(settings *Settings) entries {
 			"last_run_time_ms", 0.0, "gc_numeric_trees_missed", 0.0, "gc_blocks_denied", 0.0,
 		},
 		"cursor_stats", entries{
-			"global_idle", in.Cursors, "global_total", in.Cursors, "index_capacity", settings.MaxCursors,
+			"global_idle", in.AllCursors, "global_total", in.AllCursors, "index_capacity", settings.MaxCursors,
 			"index_total", in.Cursors,
 		},
 	}

@@ -25,6 +25,7 @@ type loader struct {
 	out     reply.Writer // the explanation and the payload, if they are wanted, followed by names and values
 	content int          // the offset of the first name
 	count   int          // of the names
+	named   []string     // the properties that out has, which hide the fields with the same names
 	work    int          // see Document.Work
 }
 
@@ -80,7 +81,7 @@ func (l *loader) write(doc document.Document) error {
 	if err := l.writePayload(doc); err != nil || !l.withContent {
 		return err
 	}
-	l.content = len(l.out.Buf)
+	l.content, l.named = len(l.out.Buf), l.named[:0]
 	for i := range l.returned {
 		if err := l.writeProperty(doc, &l.returned[i]); err != nil {
 			return err
@@ -90,7 +91,7 @@ func (l *loader) write(doc document.Document) error {
 		return nil
 	}
 	return l.fields.LoadAll(doc, l.now, func(name []byte, v document.Value) {
-		if find(l.returned, name) == none && !isSetting(l.options.def, name) {
+		if !slices.Contains(l.named, string(name)) && !isSetting(l.options.def, name) {
 			l.out.Bulk(name)
 			l.writeValue(v)
 			l.count++
@@ -123,6 +124,9 @@ func (l *loader) writeProperty(doc document.Document, p *property) error {
 		return err
 	case len(l.out.Buf)+v.Size() > document.MaxLoadBytes:
 		return document.ErrTooLarge
+	}
+	if l.returnsAll {
+		l.named = append(l.named, p.name)
 	}
 	l.out.BulkString(p.name)
 	l.writeValue(v)

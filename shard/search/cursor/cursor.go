@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/call"
+	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/pipeline"
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/troupedb/troupe/shard/search/work"
@@ -31,7 +32,7 @@ const (
 const (
 	ErrNotFound reply.Error = "Cursor not found"
 	ErrDenied   reply.Error = "NOPERM User does not have the required permissions to query the index"
-	ErrTooMany  reply.Error = "Too many cursors allocated for index"
+	ErrTooMany  reply.Error = "ERR this node has too many cursors. Delete unused ones, or lower their MAXIDLE."
 	ErrNoRoom   reply.Error = "OOM this node's cursors would exceed their limit. Delete unused cursors, load fewer " +
 		"fields, or raise 'maxmemory-clients'."
 )
@@ -93,11 +94,16 @@ func New(
 	return c, c.nextPage()
 }
 
+// nextPage never makes a full page the last one. Clients can rely on that, because RediSearch does not know whether
+// more rows follow.
 func (c *Cursor) nextPage() Page {
 	result, bytes := c.rest.Take(min(c.count, maxPageRows), maxPageBytes)
 	c.bytes -= bytes
 	if len(c.rest.Rows) == 0 {
-		return Page{Result: result}
+		if len(result.Rows) < c.count {
+			return Page{Result: result}
+		}
+		c.rest.Rows, c.rest.Total = nil, 0
 	}
 	return Page{Result: result, Next: c.id}
 }
@@ -123,7 +129,9 @@ func (t *Table) Add(c *Cursor, now time.Duration, maxClientBytes int64) error {
 	t.removeLocked(c.id)
 	t.expireLocked(now)
 	switch limit := min(cmp.Or(maxClientBytes/2, maxBytes), maxBytes); {
-	case t.countLocked(c.indexID) >= c.maxOpen, len(t.cursors) >= maxCursors:
+	case t.countLocked(c.indexID) >= c.maxOpen:
+		return option.Errorf("INDEX_CURSOR_LIMIT of %d has been reached for an index", c.maxOpen)
+	case len(t.cursors) >= maxCursors:
 		return ErrTooMany
 	case t.Bytes()+int64(c.bytes) > limit:
 		return ErrNoRoom
@@ -209,11 +217,15 @@ func (t *Table) expireLocked(now time.Duration) (closed int) {
 	return closed
 }
 
-// Count returns the number of cursors of an index.
-func (t *Table) Count(def *schema.Index) int {
+// Counts returns the numbers of cursors by the IDs of their indexes.
+func (t *Table) Counts() map[uint64]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.countLocked(def.ID)
+	counts := map[uint64]int{}
+	for _, c := range t.cursors {
+		counts[c.indexID]++
+	}
+	return counts
 }
 
 func (t *Table) countLocked(indexID uint64) (n int) {

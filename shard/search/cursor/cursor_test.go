@@ -49,7 +49,7 @@ func TestReadsKeepCursorOpenAndFreeItsMemory(t *testing.T) {
 		count int
 		rows  string
 		next  ID
-	}{{0, "[[1]]", 1}, {3, "[[2] [3] [4]]", 1}, {0, "[[5] [6] [7]]", 1}, {2, "[[8] [9]]", 0}} {
+	}{{0, "[[1]]", 1}, {3, "[[2] [3] [4]]", 1}, {0, "[[5] [6] [7]]", 1}, {2, "[[8] [9]]", 1}, {0, "[]", 0}} {
 		before := table.Bytes()
 		page, err := table.Read(at(time.Duration(i)*time.Second), step.count)
 		want(t, err, nil)
@@ -79,9 +79,9 @@ func TestLimits(t *testing.T) {
 		want(t, table.Add(newCursor(1+id), 0, 0), nil)
 	}
 	full := table.Bytes()
-	want[error](t, table.Add(newCursor(999), 0, 0), ErrTooMany)
+	want(t, table.Add(newCursor(999), 0, 0).Error(), "INDEX_CURSOR_LIMIT of 128 has been reached for an index")
 	want(t, table.Add(newCursor(1), 0, 2*full), nil) // A call is run again.
 	want[error](t, table.Add(newCursor(1), 0, 2*full-1), ErrNoRoom)
 	want(t, table.Add(newCursor(999), time.Minute, full), nil)
-	want(t, table.Count(def), 1)
+	want(t, table.Counts()[def.ID], 1)
 }

@@ -164,9 +164,9 @@ func (p *printer) node(n *query.Node, s scope) {
 func (p *printer) joinedTag(n *query.Node, s scope) {
 	p.startLine(s.textFields)
 	p.open("INTERSECT ")
-	for word := range strings.FieldsSeq(s.text(n)) {
+	for word := range strings.SplitSeq(s.text(n), " ") {
 		p.startLine(s.textFields)
-		p.printf("%s\n", word)
+		p.printf("%s\n", cmp.Or(word, `""`))
 		if p.err != nil {
 			break
 		}

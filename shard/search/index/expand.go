@@ -42,6 +42,9 @@ func (s *search) expandOnce(set *termSet, space namespace, n *query.Node, patter
 func (s *search) expand(set *termSet, space namespace, n *query.Node, pattern string) {
 	switch {
 	case n.Kind == query.Fuzzy:
+		if n.AllowsEmpty && utf8.RuneCountInString(pattern) <= int(n.Edits) {
+			s.include(set, words.key(""))
+		}
 		s.expandFuzzy(set, []rune(pattern), int(n.Edits))
 	case n.Kind == query.Wildcard:
 		literal := pattern[:strings.IndexAny(pattern+"*", `*?\`)]

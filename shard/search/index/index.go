@@ -191,6 +191,7 @@ func (x *Index) Size() Size {
 	size := x.size
 	for _, f := range x.vectors {
 		size.VectorBytes += f.MemBytes()
+		size.Vectors += f.Len()
 		size.Unlinked += f.Unlinked()
 	}
 	return size

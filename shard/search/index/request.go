@@ -120,6 +120,7 @@ type Size struct {
 	Terms    int // distinct words and stems
 	Postings int // pairs of an entry and one of its terms, tags, numbers or points
 	Unlinked int // values of vector fields that are not in their graphs yet
+	Vectors  int
 	// Positions counts the occurrences of words.
 	Positions                                                                 int
 	EntryBytes, TermBytes, PostingBytes, ColumnBytes, VectorBytes, ShapeBytes int

@@ -66,7 +66,7 @@ type Field struct {
 	values            []*value // by entry
 	present, unlinked roaring.Bitmap
 	graph             *graph // nil for FLAT
-	bytes             int
+	count, bytes      int    // of the vectors
 }
 
 // New returns an empty field.
@@ -77,6 +77,9 @@ func New(c Config) *Field {
 	}
 	return f
 }
+
+// Len returns the number of vectors.
+func (f *Field) Len() int { return f.count }
 
 // MemBytes estimates the memory of the entries.
 func (f *Field) MemBytes() int { return f.bytes }
@@ -103,6 +106,7 @@ func (f *Field) Add(entry uint32, vectors []byte, previous uint32) {
 		v = f.values[previous]
 	default:
 		v = &value{vectors: vectors}
+		f.count += len(vectors) / f.config.Size()
 		f.bytes += f.config.MemBytes(vectors)
 	}
 	v.entries = append(v.entries, entry)
@@ -125,6 +129,7 @@ func (f *Field) Remove(entry uint32) {
 	f.present.Remove(entry)
 	f.unlinked.Remove(entry)
 	if len(v.entries) == 0 {
+		f.count -= len(v.vectors) / f.config.Size()
 		f.bytes -= f.config.MemBytes(v.vectors)
 		f.releaseNodes(v)
 	}

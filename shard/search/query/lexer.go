@@ -79,14 +79,31 @@ func (l *lexer) scan(s string) (token, int) {
 		return token{symbol: fieldName, text: s[1:size]}, size
 	case strings.HasPrefix(s, "=>"):
 		return token{symbol: arrow, text: s[1:min(3, len(s))]}, 2 // Redis quotes these bytes in an error.
-	case l.dialect > 1 && strings.IndexByte("=!<>", c) >= 0 && strings.HasPrefix(s[1:], "="):
-		return token{symbol: comparison, text: s[:2]}, 2
-	case l.dialect > 1 && (c == '<' || c == '>'):
-		return token{symbol: comparison, text: s[:1]}, 1
+	case l.dialect > 1 && strings.IndexByte(operatorBytes, c) >= 0:
+		return scanOperator(s)
 	case strings.IndexByte(marks, c) >= 0:
 		return token{symbol: symbol(c)}, 1
 	}
 	return token{symbol: ignored}, 1
+}
+
+const operatorBytes = "=!<>"
+
+// scanOperator scans consecutive operatorBytes and spaces, up to any arrow. It ignores them as a whole unless they are
+// a comparison, so that "<>" cannot mean "<".
+func scanOperator(s string) (token, int) {
+	size := 1
+	if strings.HasPrefix(s[1:], "=") {
+		size++
+	}
+	for size < len(s) && strings.IndexByte(operatorBytes+" ", s[size]) >= 0 && !strings.HasPrefix(s[size:], "=>") {
+		size++
+	}
+	switch text := strings.TrimSpace(s[:size]); text {
+	case "==", "!=", "<", "<=", ">", ">=":
+		return token{symbol: comparison, text: text}, size
+	}
+	return token{symbol: ignored}, size
 }
 
 func (l *lexer) scanWildcard(s string) (token, int) {

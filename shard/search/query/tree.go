@@ -74,7 +74,9 @@ type Node struct {
 	Center     geohash.Point
 	Meters     float64
 	Vector     *Vector
-	Shape      *shape.Shape // not yet validated, because that can take long
+	// AllowsEmpty lets a fuzzy term match the empty text, which dialect 1 does not know.
+	AllowsEmpty bool
+	Shape       *shape.Shape // not yet validated, because that can take long
 }
 
 // AnySlop allows any number of words between the children of an intersection.

@@ -26,9 +26,8 @@ func (p *parser) words() *Node {
 	case p.dialect == 1:
 		return p.wordList(Intersection)
 	}
-	t := p.operand(word, number)
-	n := p.leaf(Term, p.value(t))
-	n.Verbatim = t.symbol == number
+	n := p.leaf(Term, p.term(p.operand(word, number)))
+	n.Verbatim = n.Text != "" && p.numberSize(n.Text) == len(n.Text)
 	return n
 }
 
@@ -100,23 +99,30 @@ func (p *parser) phrase() *Node {
 	return n
 }
 
+// quoteUnescaper removes the escapes that a wildcard pattern needs only because it is in quotes.
+var quoteUnescaper = strings.NewReplacer(`\\`, `\\`, `\'`, `'`)
+
 func (p *parser) pattern() *Node {
 	if p.dialect == 1 && p.token.isParameter {
 		p.syntaxError()
 	}
 	t := p.advance()
-	if t.kind == Wildcard && !t.isParameter {
-		return p.leaf(Wildcard, t.text)
+	switch {
+	case t.kind != Wildcard:
+		return p.leaf(t.kind, p.term(t))
+	case t.isParameter:
+		return p.leaf(Wildcard, p.value(t))
 	}
-	return p.leaf(t.kind, p.value(t))
+	return p.leaf(Wildcard, quoteUnescaper.Replace(t.text))
 }
 
 func (p *parser) fuzzy() *Node {
 	n := p.node(Fuzzy)
+	n.AllowsEmpty = p.dialect > 1
 	for ; n.Edits < maxEdits && p.at('%'); p.advance() {
 		n.Edits++
 	}
-	n.Text = p.value(p.operand(word, number, quoted))
+	n.Text = p.term(p.operand(word, number, quoted))
 	for range n.Edits {
 		p.expect('%')
 	}
@@ -157,9 +163,11 @@ func (p *parser) tag() *Node {
 	return n
 }
 
-// tagWord parses a part of a tag. Unlike in text, the value of a parameter can have escapes.
-func (p *parser) tagWord() string {
-	t := p.operand(word, number, quoted)
+// tagWord parses a part of a tag.
+func (p *parser) tagWord() string { return p.term(p.operand(word, number, quoted)) }
+
+// term is like value, for a word or a tag. Those can have escapes even in a parameter.
+func (p *parser) term(t token) string {
 	if t.isParameter {
 		return unescape(p.value(t))
 	}

@@ -84,7 +84,7 @@ func (p *parser) option(keyword string) (err error) {
 		x.HasMaxTextFields = true
 	case "SKIPINITIALSCAN":
 		x.HasSkipInitialScan = true
-	case "ASYNC":
+	case "ASYNC", "NOSCOREIDX":
 	case "FILTER":
 		return p.filter()
 	case "TEMPORARY":

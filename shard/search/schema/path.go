@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"strings"
 
 	"github.com/troupedb/troupe/shard/data/jsonpath"
@@ -33,7 +34,11 @@ func (x *Index) Resolve(name string) (*Path, *Field) {
 	return x.NewPath(name), nil
 }
 
+// parseJSONPath returns nil for an invalid path. Unlike the JSON commands, it reads "$a" as "$.a", as RediSearch does.
 func parseJSONPath(text []byte) *jsonpath.Path {
+	if rest, ok := bytes.CutPrefix(text, []byte("$")); ok && jsonpath.IsLegacy(text) {
+		text = append([]byte("$."), rest...)
+	}
 	var parsed jsonpath.Path
 	if err := parsed.Parse(text); err != nil {
 		return nil
