@@ -23,6 +23,10 @@ func commandInfoGolden(version string) string {
 // written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
 	"FT.AGGREGATE":            "declares its arity",
+	"FT.ALIASADD":             "declares its arity and its categories",
+	"FT.ALIASDEL":             "declares its arity and its categories",
+	"FT.ALIASUPDATE":          "declares its arity and its categories",
+	"FT.ALTER":                "declares its arity and its categories",
 	"FT.CONFIG":               "declares its arity, and is administrative like CONFIG",
 	"FT.CURSOR":               "has real subcommands",
 	"FT.CURSOR|DEL":           "is a real subcommand, which transactions and scripts cannot run",

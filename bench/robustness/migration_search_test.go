@@ -24,6 +24,8 @@ const searchIndexes = "FT.CREATE plain SCHEMA t TEXT|FT.CREATE dropped SCHEMA n 
 	"INDEXEMPTY INDEXMISSING SORTABLE UNF c TAG SEPARATOR / CASESENSITIVE n NUMERIC SORTABLE NOINDEX g GEO " +
 	"plan GEOSHAPE FLAT INDEXMISSING area GEOSHAPE " +
 	"v VECTOR HNSW 10 TYPE FLOAT16 DIM 2 DISTANCE_METRIC IP M 8 EF_CONSTRUCTION 50 INDEXMISSING|" +
+	"FT.ALIASADD kept options|FT.ALIASADD moved dropped|FT.ALIASADD removed options|FT.ALIASADD orphan plain|" +
+	"FT.CREATE altered SCHEMA t TEXT|FT.ALTER altered SCHEMA ADD weight NUMERIC|" +
 	"FT.CREATE flat SCORE 0 NOFIELDS STOPWORDS 0 SCHEMA f VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
 
 const (
@@ -33,10 +35,12 @@ const (
 )
 
 // searchWrites uses every write command of the search module.
-const searchWrites = "FT.CREATE later PREFIX 1 doc: SCHEMA n NUMERIC|FT.DROPINDEX dropped|FT.DROPINDEX deleted DD|" +
+const searchWrites = "FT.CREATE later PREFIX 1 doc: SCHEMA n NUMERIC|FT.DROPINDEX deleted DD|" +
+	"FT.ALIASUPDATE moved later|FT.ALIASADD added dropped|FT.DROPINDEX added|FT.ALIASADD added unindexed|" +
+	"FT.ALIASDEL removed|FT.ALTER later SCHEMA ADD t TEXT|FT.ALTER added SCHEMA ADD c TAG|" +
 	"MULTI|FT.DROPINDEX plain|HSET doc:3 t x n 3|FT.CREATE plain SCHEMA t TAG|EXEC"
 
-// readIndexes returns the definition and the documents of each index.
+// readIndexes returns the definition and the documents of each index, and the index of each alias.
 func readIndexes(t *testing.T, addr string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -56,6 +60,14 @@ func readIndexes(t *testing.T, addr string) map[string]string {
 		}
 		slices.Sort(lines)
 		all[name] = strings.Join(lines, "\n")
+	}
+	conn := dial(t, addr)
+	for _, alias := range []string{"kept", "moved", "removed", "orphan", "added"} {
+		info, err := conn.Do(clusterTimeout, "FT.INFO", alias)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all["alias "+alias] = string(namedFields(info)["index_name"].Text)
 	}
 	return all
 }
@@ -154,7 +166,14 @@ func TestMigrationOfIndexes(t *testing.T) {
 		for _, writes := range []string{"PING", searchWrites, "SELECT 1|FLUSHDB|SELECT 0|" + searchValues} {
 			writeModules(t, server, writes)
 			troupeImport(t, node, 0, "are equal", "check")
-			expectEntries(t, rule, readIndexes(t, node), readIndexes(t, server))
+			got, want := readIndexes(t, node), readIndexes(t, server)
+			if rule == "-psync" {
+				troupeImport(t, node, 0, "Aliases of search indexes may be missing", "status")
+				for _, entries := range []map[string]string{got, want} {
+					maps.DeleteFunc(entries, func(name, _ string) bool { return strings.HasPrefix(name, "alias ") })
+				}
+			}
+			expectEntries(t, rule, got, want)
 		}
 		troupeImport(t, node, 0, "Switched", "switch")
 	}

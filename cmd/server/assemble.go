@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
+	"github.com/troupedb/troupe/coordinator/programs/ft"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
@@ -162,6 +163,8 @@ func (n *Node) assembleServices(cfg *Config) {
 	})
 	n.Archiver = n.newArchiver(cfg)
 	env.OnFlushAll, env.BeginFlush, env.UndoPoints = n.onFlushAll, n.flushRecorder().BeginFlush, n.Archiver
+	n.alterations = ft.NewAlterations(env, n.Server.RunProgram)
+	env.OnAlter = n.alterations.OnAlter
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Options{
 		System: n.Coordinator.System, Network: cfg.Network, Backups: n.Archiver, State: n.UpstreamState,

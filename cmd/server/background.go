@@ -50,13 +50,20 @@ func (n *Node) tick(at time.Time, seq int) {
 	if seq%ticksPerSecond == 0 {
 		n.shutdown.CheckDisk()
 		n.storage.Maintain(n.Coordinator.Shards, n.CommandCount)
-		n.Coordinator.Shards.Search.Cursors.Expire(n.Server.Clock.Elapsed())
+		n.maintainSearch()
 		n.Server.ReapIdle(now)
 		n.saver.Tick(at)
 	}
 	n.memoryReporter.Broadcast(seq%ticksPerSecond == 0)
 	if n.test.AfterTick != nil {
 		n.test.AfterTick()
+	}
+}
+
+func (n *Node) maintainSearch() {
+	n.Coordinator.Shards.Search.Cursors.Expire(n.Server.Clock.Elapsed())
+	if n.Standby.Stats() == nil { // A standby gets all changes of definitions from its archive.
+		n.alterations.Tick()
 	}
 }
 

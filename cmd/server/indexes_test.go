@@ -115,15 +115,20 @@ func TestIndexesSurviveAborts(t *testing.T) {
 		c := servertest.Dial(t, nodes[0])
 		configureAll(t, nodes, "proto-max-reply-len", "1mb")
 		c.Expect("FT.CREATE idx SCHEMA n NUMERIC", "+OK")
+		c.Expect("FT.ALIASADD a idx", "+OK")
 		c.Expect("HSET doc n 1", ":1")
-		for _, change := range []string{"FT.CREATE new SCHEMA t TAG", "FT.DROPINDEX idx DD", "FLUSHALL"} {
+		for _, change := range []string{
+			"FT.CREATE new SCHEMA t TAG", "FT.DROPINDEX idx DD", "FLUSHALL", "FT.ALIASDEL a",
+			"FT.ALTER a SCHEMA ADD t TAG",
+		} {
 			for _, line := range []string{"MULTI", change, "SADD set member", "SRANDMEMBER set -200000"} {
 				c.Do(line)
 			}
 			c.Match("EXEC", "nothing was done$")
 			c.Expect("FT._LIST", "[+idx]")
-			c.Expect("FT.SEARCH idx * NOCONTENT TIMEOUT 0", `[:1 "doc"]`)
+			c.Expect("FT.SEARCH a * NOCONTENT TIMEOUT 0", `[:1 "doc"]`)
 		}
+		c.Expect("FT.ALTER a SCHEMA ADD t TAG", "+OK")
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/functions"
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/coordinator/cluster/migrate/mover"
+	"github.com/troupedb/troupe/coordinator/programs/ft"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/admin/live"
@@ -70,6 +71,7 @@ type Node struct {
 	users          users.Store
 	accessReset    *users.Reset
 	sagas          *coordinator.Coordinators
+	alterations    *ft.Alterations
 	peers          *peer.Network
 	hub            *pubsub.Hub
 	live           *live.Service
@@ -254,6 +256,7 @@ func (n *Node) Stop() {
 // interruptWork ends the long-running work on the node's shards.
 func (n *Node) interruptWork() {
 	n.Archiver.Stop()
+	n.alterations.Stop()
 	n.upstream.Stop()
 	n.Standby.Stop()
 	n.downstream.Stop()

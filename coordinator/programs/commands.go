@@ -38,7 +38,7 @@ func alwaysShared([][]byte) bool { return true }
 func holdReplyForSave(t *saga.Tx) {
 	if onFlushAll := t.Env().OnFlushAll; onFlushAll != nil && t.Cmd.Spec == &flushallSpec {
 		if beforeReply := onFlushAll(t.Call); beforeReply != nil {
-			t.HoldReply(beforeReply)
+			t.HoldReply(flushallSpec.Name, beforeReply)
 		}
 	}
 }

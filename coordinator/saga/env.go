@@ -62,9 +62,11 @@ type Env struct {
 	OnDenied func(client Local, user *acl.User, d acl.Denial)
 	// InvalidateAll, if not nil, tells clients to drop all cached keys because databases were flushed or swapped.
 	InvalidateAll func()
-	// OnFlushAll, if not nil, is called when a call executes FLUSHALL. It returns the argument for Tx.HoldReply, or nil
+	// OnFlushAll, if not nil, is called when a call executes FLUSHALL. It returns the function for Tx.HoldReply, or nil
 	// if the reply need not wait.
 	OnFlushAll func(*Call) (beforeReply func(done func()))
+	// OnAlter, if not nil, is called when a call alters a search index. It returns the function for Tx.HoldReply.
+	OnAlter func(index string) (beforeReply func(done func()))
 	// BeginFlush, if not nil, is called before the first FLUSHALL, FLUSHDB or SWAPDB of each run of a call, on any
 	// goroutine. point is the result of UndoPoints.AwaitUndoPoint, or zero if the call has not waited. BeginFlush
 	// returns the function that receives the run's flushes, which is never called if the run aborts.

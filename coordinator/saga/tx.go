@@ -242,6 +242,7 @@ type Tx struct {
 	deferred      []func()
 	deferredBytes int               // see ReserveDeferred
 	beforeReply   func(done func()) // see HoldReply
+	heldFor       []string          // the subjects of beforeReply
 	flushes       *flushReport      // see NoteFlush
 
 	scripted    bool // The running program was called by a script.
@@ -486,12 +487,21 @@ func (t *Tx) ReserveDeferred(n int) bool {
 
 // HoldReply delays the reply. Once the saga has committed, beforeReply is called, and the reply is sent when
 // beforeReply calls done. beforeReply must not block. A call on an event loop cannot wait, so it is rolled back and
-// runs again as an actor.
-func (t *Tx) HoldReply(beforeReply func(done func())) {
+// runs again as an actor. Several functions run one after another, and only the first for each
+// subject is kept.
+func (t *Tx) HoldReply(subject string, beforeReply func(done func())) {
 	if t.exec.mustNotBlock() {
 		panic(escalate{})
 	}
+	if slices.Contains(t.heldFor, subject) {
+		return
+	}
+	t.heldFor = append(t.heldFor, subject)
+	earlier := t.beforeReply
 	t.beforeReply = beforeReply
+	if earlier != nil {
+		t.beforeReply = func(done func()) { earlier(func() { beforeReply(done) }) }
+	}
 	t.Defer(func() {}) // Port.Reply honors beforeReply only if there is a deferred function.
 }
 

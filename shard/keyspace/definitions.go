@@ -44,28 +44,29 @@ var ErrDefinitionsTooLarge = errors.New("the schemas, aliases, synonyms and dict
 
 // Definitions is an immutable table of definitions. A nil table is empty and has generation 0.
 type Definitions struct {
-	entries    []definition // sorted by kind and name
+	entries    []internedDefinition // sorted by kind and name
 	generation uint64
 	digest     uint64
 	size       int
 }
 
-// definition is interned, so that the shards of a node share its memory.
-type definition = unique.Handle[definitionData]
+// internedDefinition lets the shards of a node share the memory of a definition.
+type internedDefinition = unique.Handle[Definition]
 
-type definitionData struct {
-	kind        DefinitionKind
-	name, value string // An empty value stands for a deletion.
+// Definition is an entry of a table, or a change to one.
+type Definition struct {
+	Kind        DefinitionKind
+	Name, Value string // An empty value stands for a deletion.
 }
 
-func compareDefinitions(a, b definitionData) int {
-	return cmp.Or(cmp.Compare(a.kind, b.kind), strings.Compare(a.name, b.name))
+func compareDefinitions(a, b Definition) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
 }
 
-func (e definitionData) size() int { return definitionOverheadBytes + len(e.name) + len(e.value) }
+func (e Definition) size() int { return definitionOverheadBytes + len(e.Name) + len(e.Value) }
 
-func (e definitionData) digest() uint64 {
-	return xxh3.HashStringSeed(e.value, xxh3.HashStringSeed(e.name, uint64(e.kind)))
+func (e Definition) digest() uint64 {
+	return xxh3.HashStringSeed(e.Value, xxh3.HashStringSeed(e.Name, uint64(e.Kind)))
 }
 
 func (d *Definitions) orEmpty() Definitions {
@@ -89,19 +90,19 @@ func (d *Definitions) Size() int { return d.orEmpty().size }
 
 // Get returns the value of a definition.
 func (d *Definitions) Get(kind DefinitionKind, name string) (value string, ok bool) {
-	i, ok := slices.BinarySearchFunc(d.orEmpty().entries, definitionData{kind: kind, name: name},
-		func(e definition, wanted definitionData) int { return compareDefinitions(e.Value(), wanted) })
+	i, ok := slices.BinarySearchFunc(d.orEmpty().entries, Definition{Kind: kind, Name: name},
+		func(e internedDefinition, wanted Definition) int { return compareDefinitions(e.Value(), wanted) })
 	if !ok {
 		return "", false
 	}
-	return d.entries[i].Value().value, true
+	return d.entries[i].Value().Value, true
 }
 
 // All yields the name and value of each definition of a kind, in the order of their names.
 func (d *Definitions) All(kind DefinitionKind) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		for _, handle := range d.orEmpty().entries {
-			if e := handle.Value(); e.kind == kind && !yield(e.name, e.value) {
+			if e := handle.Value(); e.Kind == kind && !yield(e.Name, e.Value) {
 				return
 			}
 		}
@@ -111,18 +112,37 @@ func (d *Definitions) All(kind DefinitionKind) iter.Seq2[string, string] {
 // With returns the next generation of the table, in which a definition has the given value, which must not be empty.
 // The caller must check the result against MaxDefinitionBytes before it stores it.
 func (d *Definitions) With(kind DefinitionKind, name, value string) *Definitions {
-	return d.merge(d.Generation()+1, []definitionData{{kind, name, value}})
+	return d.merge(d.Generation()+1, []Definition{{kind, name, value}})
 }
 
 // Without returns the next generation of the table, which lacks a definition.
 func (d *Definitions) Without(kind DefinitionKind, name string) *Definitions {
-	return d.merge(d.Generation()+1, []definitionData{{kind: kind, name: name}})
+	return d.merge(d.Generation()+1, []Definition{{Kind: kind, Name: name}})
+}
+
+// Apply returns the next generation of the table, with all of the changes. If several concern the same definition, the
+// last one counts. The caller must check the result against MaxDefinitionBytes before it stores it.
+func (d *Definitions) Apply(changes []Definition) *Definitions {
+	sorted := slices.Clone(changes)
+	slices.Reverse(sorted)
+	slices.SortStableFunc(sorted, compareDefinitions)
+	sorted = slices.CompactFunc(sorted, func(a, b Definition) bool { return compareDefinitions(a, b) == 0 })
+	return d.merge(d.Generation()+1, sorted)
+}
+
+// Entries returns a copy of all definitions, ordered by kind and name.
+func (d *Definitions) Entries() []Definition {
+	entries := make([]Definition, d.Len())
+	for i := range entries {
+		entries[i] = d.entries[i].Value()
+	}
+	return entries
 }
 
 // merge returns the table that results from changes, which must be sorted.
-func (d *Definitions) merge(generation uint64, changes []definitionData) *Definitions {
+func (d *Definitions) merge(generation uint64, changes []Definition) *Definitions {
 	next, rest := d.orEmpty(), d.orEmpty().entries
-	next.generation, next.entries = generation, make([]definition, 0, len(rest)+len(changes))
+	next.generation, next.entries = generation, make([]internedDefinition, 0, len(rest)+len(changes))
 	for _, c := range changes {
 		for ; len(rest) > 0 && compareDefinitions(rest[0].Value(), c) < 0; rest = rest[1:] {
 			next.entries = append(next.entries, rest[0])
@@ -131,7 +151,7 @@ func (d *Definitions) merge(generation uint64, changes []definitionData) *Defini
 			old := rest[0].Value()
 			next.digest, next.size, rest = next.digest-old.digest(), next.size-old.size(), rest[1:]
 		}
-		if c.value != "" {
+		if c.Value != "" {
 			next.entries = append(next.entries, unique.Make(c))
 			next.digest, next.size = next.digest+c.digest(), next.size+c.size()
 		}
@@ -144,8 +164,8 @@ func (d *Definitions) merge(generation uint64, changes []definitionData) *Defini
 // each definition that differs, in order. The patch from the nil table is thus an encoding of next.
 func (d *Definitions) Diff(next *Definitions) []byte {
 	patch := binary.AppendUvarint(nil, next.Generation())
-	add := func(e definitionData, value string) {
-		patch = appendText(appendText(append(patch, byte(e.kind)), []byte(e.name)), []byte(value))
+	add := func(e Definition, value string) {
+		patch = appendText(appendText(append(patch, byte(e.Kind)), []byte(e.Name)), []byte(value))
 	}
 	for from, to := d.orEmpty().entries, next.orEmpty().entries; len(from)+len(to) > 0; {
 		switch {
@@ -158,7 +178,7 @@ func (d *Definitions) Diff(next *Definitions) []byte {
 			if len(from) > 0 && compareDefinitions(from[0].Value(), to[0].Value()) == 0 {
 				from = from[1:]
 			}
-			add(to[0].Value(), to[0].Value().value)
+			add(to[0].Value(), to[0].Value().Value)
 			to = to[1:]
 		}
 	}
@@ -169,9 +189,9 @@ func (d *Definitions) Diff(next *Definitions) []byte {
 func (d *Definitions) Patch(patch []byte) (*Definitions, error) {
 	in := opReader{rest: patch}
 	generation, size := in.number(), 0
-	var changes []definitionData
+	var changes []Definition
 	for len(in.rest) > 0 {
-		c := definitionData{DefinitionKind(in.byte()), string(in.byteString()), string(in.byteString())}
+		c := Definition{DefinitionKind(in.byte()), string(in.byteString()), string(in.byteString())}
 		size += c.size()
 		switch {
 		case len(changes) > 0 && compareDefinitions(changes[len(changes)-1], c) >= 0:

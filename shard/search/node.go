@@ -121,11 +121,11 @@ func (n *Node) SetTopology(topo *topology.Topology) {
 // summary describes the sources that the node serves at one moment. It is immutable.
 type summary struct {
 	*Layout
-	sources  []*source // by shard; nil for those of other nodes
-	ready    bool      // Each shard that the topology assigns to the node is open and available.
-	disagree bool      // The shards have different definitions.
-	digest   uint64    // see keyspace.Definitions.Digest
-	indexes  map[string]*servedIndex
+	sources     []*source             // by shard; nil for those of other nodes
+	ready       bool                  // Each shard that the topology assigns to the node is open and available.
+	disagree    bool                  // The shards have different definitions.
+	definitions *keyspace.Definitions // of any of the shards
+	indexes     map[string]*servedIndex
 }
 
 // servedIndex is an index with its parts in the shards that the node serves.
@@ -133,6 +133,8 @@ type servedIndex struct {
 	*sharedIndex
 	parts     []*part
 	backfills []incompletePart
+	// previous is the index from before FT.ALTER, for as long as queries use that instead.
+	previous *servedIndex
 }
 
 type incompletePart struct {
@@ -147,28 +149,34 @@ func (n *Node) summarizeLocked() *summary {
 	}
 	sum := &summary{Layout: n.layout.Load(), ready: len(n.served) > 0, indexes: map[string]*servedIndex{}}
 	sum.sources = make([]*source, len(sum.topo.Assignments))
-	digests := map[uint64]bool{}
+	digests, indexes := map[uint64]bool{}, servedIndexes{}
 	for i := range sum.sources {
 		switch s, isLocal := n.served[i], sum.topo.IsLocal(i); {
 		case s == nil || !isLocal:
 			sum.ready = sum.ready && s == nil && !isLocal
 		default:
 			sum.ready = sum.ready && s.serving.available && s.serving.epoch == sum.topo.Assignments[i].Epoch
-			sum.add(i, s)
-			sum.digest, digests[s.digest] = s.digest, true
+			sum.sources[i], sum.definitions, digests[s.definitions.Digest()] = s, s.definitions, true
+			indexes.add(i, s)
+		}
+	}
+	for name, encoded := range indexesOf(sum.definitions) {
+		if x := indexes[n.indexes[encoded]]; x != nil {
+			x.previous, sum.indexes[name] = sum.indexes[name], x
 		}
 	}
 	sum.disagree, n.summary = len(digests) > 1, sum
 	return sum
 }
 
-func (sum *summary) add(shard int, s *source) {
-	sum.sources[shard] = s
+type servedIndexes map[*sharedIndex]*servedIndex
+
+func (indexes servedIndexes) add(shard int, s *source) {
 	for _, p := range s.parts {
-		served := sum.indexes[p.index.def.Name]
+		served := indexes[p.index]
 		if served == nil {
 			served = &servedIndex{sharedIndex: p.index}
-			sum.indexes[p.index.def.Name] = served
+			indexes[p.index] = served
 		}
 		served.parts = append(served.parts, p)
 		if !p.complete {
@@ -250,6 +258,11 @@ func (x *servedIndex) statusLocked() IndexStatus {
 		if !p.complete {
 			status.Backfills++
 		}
+	}
+	if x.previous != nil {
+		inUse := x.previous.statusLocked()
+		status.Altering, status.Documents, status.Queries = 1, inUse.Documents, inUse.Queries
+		status.Bytes += inUse.Bytes
 	}
 	return status
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/search/call"
 	"github.com/troupedb/troupe/shard/search/document"
 	"github.com/troupedb/troupe/shard/search/index"
@@ -37,13 +38,14 @@ type Caller interface {
 
 // Target selects what a search reads.
 type Target struct {
-	Index string
+	Index string // its name or an alias
 	Era   uint64 // see Layout
 	// Locked means that the caller has locked all keys, and has called keyspace.IndexSource.Expose on each shard.
 	Locked bool
 	// Batched means that other searches wait until the search has ended.
 	Batched bool
-	// InfoOnly means that the caller needs no complete index, and calls no method that reads entries.
+	// InfoOnly means that the caller needs no complete index, and calls no method that reads entries. It
+	// gets the latest definition, even while queries use the one from before FT.ALTER.
 	InfoOnly bool
 }
 
@@ -124,7 +126,10 @@ func (s *Search) pinVersion() error {
 	if s.summary.disagree {
 		return ErrDefinitionsDiffer
 	}
-	s.index = s.summary.indexes[s.target.Index]
+	s.index = s.summary.indexes[definitions.Resolve(s.summary.definitions, s.target.Index)]
+	if s.index != nil && s.index.previous != nil && !s.target.InfoOnly {
+		s.index = s.index.previous
+	}
 	return nil
 }
 
@@ -172,7 +177,7 @@ func (s *Search) check() error {
 func (s *Search) Version() txn.Version { return s.pin.version }
 
 // Digest returns a checksum of all definitions, which must be equal on all nodes.
-func (s *Search) Digest() uint64 { return s.summary.digest }
+func (s *Search) Digest() uint64 { return s.summary.definitions.Digest() }
 
 // Definition returns the index's definition, or nil if there is no such index. The methods below require one.
 func (s *Search) Definition() (def *schema.Index, encoded string) {

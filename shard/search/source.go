@@ -1,9 +1,11 @@
 package search
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/txn"
 )
@@ -22,9 +24,9 @@ type source struct {
 	allowance allowance
 
 	// The owner changes the remaining fields under Node.mu, so that the node can read them.
-	parts   []*part
-	digest  uint64 // of the definitions that parts reflects
-	serving serving
+	parts       []*part
+	definitions *keyspace.Definitions // those that parts reflects
+	serving     serving
 }
 
 // serving holds the arguments of source.Serve. It is the zero value unless the node serves the source.
@@ -105,7 +107,7 @@ func (s *source) adoptDefinitions(replaced bool) {
 		existing[p.index.encoded] = p
 	}
 	var parts []*part
-	for name, encoded := range s.ks.Definitions().All(keyspace.IndexDefinition) {
+	for name, encoded := range indexesOf(s.ks.Definitions()) {
 		if p := existing[encoded]; p != nil && !replaced {
 			parts = append(parts, p)
 			continue
@@ -121,11 +123,25 @@ func (s *source) adoptDefinitions(replaced bool) {
 	s.setParts(parts)
 }
 
+// indexesOf yields the name and the encoded definition of each index that a node must have. A name has two while
+// FT.ALTER is in progress, of which the previous one comes first.
+func indexesOf(table *keyspace.Definitions) iter.Seq2[string, string] {
+	return func(yield func(name, encoded string) bool) {
+		for name, latest := range table.All(keyspace.IndexDefinition) {
+			for _, encoded := range slices.Compact([]string{definitions.InUse(table, name), latest}) {
+				if !yield(name, encoded) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // setParts replaces the parts. If the node serves the source, all pins must have been revoked.
 func (s *source) setParts(parts []*part) {
 	added, removed := without(parts, s.parts), without(s.parts, parts)
 	s.node.mu.Lock()
-	s.parts, s.digest, s.node.summary = parts, s.ks.Definitions().Digest(), nil
+	s.parts, s.definitions, s.node.summary = parts, s.ks.Definitions(), nil
 	s.node.mu.Unlock()
 	postEach(hidePart, removed)
 	if s.isServed() {

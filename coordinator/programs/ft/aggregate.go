@@ -80,7 +80,7 @@ func (a withCursor) Coordinate(parts call.Parts, budget *work.Budget, out *reply
 	}
 	env := a.t.Env()
 	id := cursor.NewID(env.Topology.Load().Self, a.t.Random())
-	rest, page := cursor.New(id, a.def, result, *a.Cursor, env.Shards.Search.Settings.Load())
+	rest, page := cursor.New(id, string(a.t.Args[1]), a.def, result, *a.Cursor, env.Shards.Search.Settings.Load())
 	if err := page.Write(out, budget); err != nil || page.Next == 0 {
 		return err
 	}

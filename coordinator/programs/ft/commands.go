@@ -10,6 +10,11 @@ import (
 var Commands = []saga.Command{
 	{Spec: &createSpec, Run: replyOK(create)},
 	{Spec: &dropIndexSpec, Run: replyOK(dropIndex)},
+	{Spec: &alterSpec, Run: replyOK(alter)},
+	{Spec: &finishAlterSpec, Run: replyOK(finishAlter)},
+	{Spec: &aliasAddSpec, Run: replyOK(addAlias)},
+	{Spec: &aliasUpdateSpec, Run: replyOK(updateAlias)},
+	{Spec: &aliasDelSpec, Run: replyOK(deleteAlias)},
 	{Spec: &listSpec, Run: list},
 	{Spec: &searchSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &aggregateSpec, Run: aggregate, ReadsSnapshot: true},

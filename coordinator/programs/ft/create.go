@@ -4,7 +4,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
@@ -39,7 +39,7 @@ func create(t *saga.Tx) error {
 	}
 	t.Mode().RestartIfLarge(len(t.Args) + argbuf.Size(t.Args))
 	tables := lockTables(t)
-	if _, exists := tables.newest.Get(keyspace.IndexDefinition, string(t.Args[1])); exists {
+	if definitions.HasIndex(tables.newest, string(t.Args[1])) {
 		return errIndexExists
 	}
 	def, err := schema.Parse(t.Args[1:])
@@ -49,10 +49,8 @@ func create(t *saga.Tx) error {
 	if err := CheckRead(t, def); err != nil {
 		return err
 	}
-	next, err := withIndex(t, tables.newest, def)
-	if err != nil {
+	if err := checkMove(t, tables.newest, def.Name); err != nil { // The index would hide an alias with its name.
 		return err
 	}
-	tables.store(next)
-	return nil
+	return tables.storeIfAllowed(tables.newest.Apply(creation(t, tables.newest, def)))
 }

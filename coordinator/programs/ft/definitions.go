@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/zeebo/xxh3"
 )
@@ -50,6 +51,7 @@ func (s *shardTables) fetch(stamp definitions.Stamp) *keyspace.Definitions {
 	steps := []saga.Step{{Cmd: t.Find("~getdefinitions"), Args: t.StepArgs(nil), Shard: slices.Index(s.stamps, stamp)}}
 	t.Do(steps)
 	encoded, _ := reply.Parse(steps[0].Reply)
+	t.Mode().RestartIfLarge(len(encoded.Bulk) / bytesPerElement)
 	table, err := keyspace.DecodeDefinitions(encoded.Bulk)
 	if err != nil {
 		t.AbortAtLimit(errorReply(err) + reply.Undone)
@@ -90,16 +92,49 @@ func Reconcile(t *saga.Tx) *keyspace.Definitions {
 	return s.newest
 }
 
-// withIndex gives def an ID, and returns the table with that index. The ID depends on the definition, so that different
-// indexes have different IDs even if a loss of data repeats a generation.
-func withIndex(t *saga.Tx, table *keyspace.Definitions, def *schema.Index) (*keyspace.Definitions, error) {
-	if table.Len() >= maxIndexes {
-		return nil, fmt.Errorf("a cluster can have at most %d search indexes", maxIndexes)
+// storeIfAllowed is like store, but changes nothing if next exceeds a limit.
+func (s *shardTables) storeIfAllowed(next *keyspace.Definitions) error {
+	indexes := 0
+	for range next.All(keyspace.IndexDefinition) {
+		indexes++
 	}
+	switch {
+	case indexes > maxIndexes:
+		return fmt.Errorf("a cluster can have at most %d search indexes", maxIndexes)
+	case next.Size() > keyspace.MaxDefinitionBytes:
+		return keyspace.ErrDefinitionsTooLarge
+	}
+	s.store(next)
+	return nil
+}
+
+// findIndex returns the index with the given name or alias, if the user may read it.
+func findIndex(t *saga.Tx, table *keyspace.Definitions, name string) (*schema.Index, error) {
+	encoded, exists := table.Get(keyspace.IndexDefinition, definitions.Resolve(table, name))
+	if !exists {
+		return nil, option.Errorf("%s: no such index", name)
+	}
+	t.Mode().RestartIfLarge(len(encoded))
+	def, err := schema.Decode(encoded)
+	if err != nil {
+		return nil, err
+	}
+	return def, CheckRead(t, def)
+}
+
+// creation gives def an ID, and returns the changes that add it to a table. The ID depends on the definition, so that
+// different indexes have different IDs even if a loss of data repeats a generation.
+func creation(t *saga.Tx, table *keyspace.Definitions, def *schema.Index) []keyspace.Definition {
 	def.ID = xxh3.HashStringSeed(def.Encode(), t.Call.Seed+table.Generation())
-	next := table.With(keyspace.IndexDefinition, def.Name, def.Encode())
-	if next.Size() > keyspace.MaxDefinitionBytes {
-		return nil, keyspace.ErrDefinitionsTooLarge
+	return []keyspace.Definition{{Kind: keyspace.IndexDefinition, Name: def.Name, Value: def.Encode()}}
+}
+
+// alteration returns the changes that replace an index with def, which extends it and has its ID.
+func alteration(table *keyspace.Definitions, def *schema.Index) []keyspace.Definition {
+	latest, inUse := def.Encode(), definitions.InUse(table, def.Name)
+	changes := []keyspace.Definition{{Kind: keyspace.IndexDefinition, Name: def.Name, Value: latest}}
+	if inUse == latest {
+		return changes
 	}
-	return next, nil
+	return append(changes, keyspace.Definition{Kind: keyspace.PreviousIndexDefinition, Name: def.Name, Value: inUse})
 }

@@ -4,10 +4,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/search/schema"
 )
 
 var dropIndexSpec = command.Spec{
@@ -41,17 +40,13 @@ func dropIndex(t *saga.Tx) error {
 	if len(t.Args) > 3 {
 		return reply.WrongArity(t.Cmd.DisplayName())
 	}
-	name, tables := string(t.Args[1]), lockTables(t)
-	encoded, exists := tables.newest.Get(keyspace.IndexDefinition, name)
-	if !exists {
+	tables := lockTables(t)
+	name := definitions.Resolve(tables.newest, string(t.Args[1]))
+	if !definitions.HasIndex(tables.newest, name) {
 		return errDropUnknownIndex
 	}
-	t.Mode().RestartIfLarge(len(encoded))
-	def, err := schema.Decode(encoded)
+	def, err := findIndex(t, tables.newest, name)
 	if err != nil {
-		return err
-	}
-	if err := CheckRead(t, def); err != nil {
 		return err
 	}
 	if len(t.Args) == 3 {
@@ -66,19 +61,19 @@ func dropIndex(t *saga.Tx) error {
 		}
 		t.Mode().RestartIfOnEventLoop()
 		tables.store(tables.newest)
-		dropDocuments(t)
+		dropDocuments(t, []byte(name))
 	}
-	tables.store(tables.newest.Without(keyspace.IndexDefinition, name))
+	tables.store(definitions.WithoutIndex(tables.newest, name))
 	return nil
 }
 
-// dropDocuments deletes the keys of the index that the command names. Each round takes one chunk from every shard.
-func dropDocuments(t *saga.Tx) {
+// dropDocuments deletes the keys of an index. Each round takes one chunk from every shard.
+func dropDocuments(t *saga.Tx, index []byte) {
 	defer func(db int) { t.DB = db }(t.DB)
 	t.DB = 0
 	cmd, elements := t.Find("~dropdocuments"), num.AppendInt(nil, int64(t.Env().Chunks.PerStep))
 	stepAt := func(shard int, position int64) saga.Step {
-		return saga.Step{Cmd: cmd, Shard: shard, Args: [][]byte{nil, t.Args[1], num.AppendInt(nil, position), elements}}
+		return saga.Step{Cmd: cmd, Shard: shard, Args: [][]byte{nil, index, num.AppendInt(nil, position), elements}}
 	}
 	var steps []saga.Step
 	for shard := range t.Shards() {

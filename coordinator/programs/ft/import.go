@@ -1,14 +1,12 @@
 package ft
 
 import (
-	"bytes"
-	"maps"
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/search/schema"
 )
 
 // This file has the programs with which an import reads and replaces all indexes.
@@ -21,45 +19,43 @@ var getIndexesSpec = command.Spec{
 
 func getIndexes(t *saga.Tx) { t.Out.Bulk(lockTables(t).newest.Encode()) }
 
-// setIndexesSpec describes ~setindexes [<index> ...], which replaces all indexes with the given results of
-// schema.Index.Encode. It ignores their IDs, and keeps each index whose definition is unchanged.
+// setIndexesSpec describes ~setindexes <table>, which replaces all definitions with the result of
+// keyspace.Definitions.Encode. It ignores the IDs and the previous definitions of indexes. An index that is unchanged
+// is kept, and one that has only gained fields is altered.
 var setIndexesSpec = command.Spec{
-	Name: "~setindexes", Number: 899, Group: command.GroupModule, Arity: -1,
+	Name: "~setindexes", Number: 899, Group: command.GroupModule, Arity: 2,
 	Flags: command.Write | command.Internal, Route: command.RouteBroadcast,
 }
 
 func setIndexes(t *saga.Tx) error {
 	t.Mode().RestartIfOnEventLoop()
-	missing := map[string]*schema.Index{}
-	for _, encoded := range t.Args[1:] {
-		def, err := schema.Decode(string(encoded))
-		if err != nil {
-			return err
-		}
-		missing[def.Name] = def
+	wanted, err := keyspace.DecodeDefinitions(t.Args[1])
+	if err != nil {
+		return err
+	}
+	indexes, err := definitions.Indexes(wanted)
+	if err != nil {
+		return err
 	}
 	tables := lockTables(t)
-	next := tables.newest
-	for name, encoded := range tables.newest.All(keyspace.IndexDefinition) {
-		if def := missing[name]; def != nil && hasDefinition(encoded, def) {
-			delete(missing, name)
+	changes := tables.newest.Entries()
+	for i := range changes {
+		changes[i].Value = ""
+	}
+	changes = append(changes, slices.DeleteFunc(wanted.Entries(), func(d keyspace.Definition) bool {
+		return d.Kind == keyspace.PreviousIndexDefinition
+	})...)
+	for _, def := range indexes {
+		if stored := definitions.Index(tables.newest, def.Name); stored != nil && def.Extends(stored) {
+			def.ID = stored.ID
+			changes = append(changes, alteration(tables.newest, def)...)
 		} else {
-			next = next.Without(keyspace.IndexDefinition, name)
+			changes = append(changes, creation(t, tables.newest, def)...)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(missing)) {
-		var err error
-		next, err = withIndex(t, next, missing[name])
-		if err != nil {
-			return err
-		}
+	next := tables.newest.Apply(changes)
+	if next.Digest() == tables.newest.Digest() {
+		next = tables.newest
 	}
-	tables.store(next)
-	return nil
-}
-
-// hasDefinition reports whether an encoded index equals def, apart from its ID.
-func hasDefinition(encoded string, def *schema.Index) bool {
-	stored, err := schema.Decode(encoded)
-	return err == nil && slices.EqualFunc(stored.Args(), def.Args(), bytes.Equal)
+	return tables.storeIfAllowed(next)
 }

@@ -55,7 +55,7 @@ func (n *nodes) run() error {
 		return pins[i].failure
 	}
 	if c == nil {
-		return n.writeInfo(def, pins)
+		return n.sumInfo(def, pins)
 	}
 	n.snapshot, n.timeout = n.chooseSnapshot(pins).append(nil), n.target.Timeout(c.Timeout())
 	return c.Coordinate(n, &work.Budget{Supervisor: n}, n.t.Out)
@@ -94,7 +94,7 @@ func (n *nodes) chooseSnapshot(pins []pinned) *snapshot {
 	return s
 }
 
-func (n *nodes) writeInfo(def *schema.Index, pins []pinned) error {
+func (n *nodes) sumInfo(def *schema.Index, pins []pinned) error {
 	var sum call.Info
 	for _, p := range pins {
 		info, err := call.DecodeInfo(p.info)
@@ -103,7 +103,7 @@ func (n *nodes) writeInfo(def *schema.Index, pins []pinned) error {
 		}
 		sum.Add(info)
 	}
-	sum.Write(n.t.Out, def, n.settings)
+	n.useInfo(def, &sum)
 	return nil
 }
 

@@ -48,11 +48,20 @@ type query struct {
 	t     *saga.Tx
 	node  *search.Node
 	parse call.Parser // nil for FT.INFO
-	began time.Duration
+	// useInfo receives the result if parse is nil.
+	useInfo func(*schema.Index, *call.Info)
+	began   time.Duration
 
 	settings *call.Settings
 	layout   *search.Layout
 	target   search.Target
+}
+
+func newQuery(t *saga.Tx, parse call.Parser) *query {
+	q := &query{t: t, node: t.Env().Shards.Search, parse: parse, began: t.Env().Clock.Elapsed()}
+	q.settings, q.layout = q.node.Settings.Load(), q.node.Layout(t.Mode().Topology())
+	q.target = search.Target{Index: string(t.Args[1]), Era: q.layout.Era, InfoOnly: parse == nil}
+	return q
 }
 
 // runQuery is the program of FT.INFO and of the commands in parsers.
@@ -61,9 +70,10 @@ func runQuery(t *saga.Tx) { runQueryWith(t, parsers[t.Cmd.Name]) }
 // runQueryWith is like runQuery, but the coordinator uses the given parser. It must agree with the one in parsers,
 // apart from call.Call.Coordinate.
 func runQueryWith(t *saga.Tx, parse call.Parser) {
-	q := &query{t: t, node: t.Env().Shards.Search, parse: parse, began: t.Env().Clock.Elapsed()}
-	q.settings, q.layout = q.node.Settings.Load(), q.node.Layout(t.Mode().Topology())
-	q.target = search.Target{Index: string(t.Args[1]), Era: q.layout.Era, InfoOnly: parse == nil}
+	q := newQuery(t, parse)
+	if parse == nil {
+		q.useInfo = func(def *schema.Index, info *call.Info) { info.Write(t.Out, def, q.settings) }
+	}
 	err := q.run()
 	if err == nil {
 		return
@@ -189,7 +199,7 @@ func (q *query) runInline() error {
 	}
 	if c == nil {
 		info, err := s.Info()
-		info.Write(t.Out, def, q.settings)
+		q.useInfo(def, &info)
 		return err
 	}
 	statistics, err := s.Plan(c, t.Call.Now)

@@ -1,16 +1,14 @@
 package upstream
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/resp"
-	"github.com/troupedb/troupe/shard/definitions"
-	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -20,22 +18,12 @@ import (
 // for its indexes instead. The answer is newer than the snapshot, and all masters of a Redis Cluster replicate the same
 // changes. Both are harmless, because a replicated change takes effect whether or not its index exists.
 
-// indexSet holds search indexes by their names.
-type indexSet map[string]*schema.Index
-
-// addTable adds the indexes of a table that Troupe has written.
-func (set indexSet) addTable(table *keyspace.Definitions) error {
-	indexes, err := definitions.Indexes(table)
-	for _, def := range indexes {
-		set[def.Name] = def
-	}
-	return err
-}
-
-// readIndexes asks a master for its indexes.
+// readIndexes asks a master for its indexes. No command lists their aliases, so it tries each string that the search
+// module has written to the snapshot.
 func (s *stagedData) readIndexes(conn *checkConn, settings *config.Store) error {
-	source := newSourceIndexes()
-	err := source.addMaster(conn)
+	source, names := newSourceIndexes(), s.moduleStrings[rdb.SearchModuleData]
+	source.mayLackAliases = names.Set == nil || names.IsTruncated
+	err := source.addMaster(conn, slices.Sorted(maps.Keys(names.Set)))
 	s.indexes, s.indexWarnings = source.indexes, source.warnings(source.indexes, settings)
 	return err
 }
@@ -60,79 +48,20 @@ func (l *masterLink) stageIndexes() error {
 func (j *job) indexes() (indexSet, error) {
 	v, err := j.Server.CallProgram(j.Importer.ctx, "~getindexes")
 	if err != nil {
-		return nil, classifyError(err)
+		return indexSet{}, classifyError(err)
 	}
 	table, err := keyspace.DecodeDefinitions(v.Bulk)
-	set := indexSet{}
-	return set, cmp.Or(err, set.addTable(table))
+	var set indexSet
+	err = cmp.Or(err, set.addTable(table))
+	return set, err
 }
 
 // setIndexes replaces the cluster's indexes in one transaction.
 func (j *job) setIndexes(set indexSet) error {
-	var args [][]byte
-	for _, def := range set {
-		args = append(args, []byte(def.Encode()))
-	}
-	if err := j.Server.RunProgram(j.Importer.ctx, "~setindexes", args...); err != nil {
+	if err := j.Server.RunProgram(j.Importer.ctx, "~setindexes", set.table.Encode()); err != nil {
 		return classifyError(fmt.Errorf("the search indexes cannot be created: %w", err))
 	}
 	return awaitLog(j.Importer.ctx, j.Server)
-}
-
-// indexChange is what a replicated command does to the indexes.
-type indexChange int
-
-const (
-	keepsIndexes indexChange = iota
-	createsIndex
-	dropsIndex
-	// dropsAllIndexes is the effect of a flush in Redis, whichever database it concerns.
-	dropsAllIndexes
-)
-
-// indexChangeOf returns the effect of a command. Redis 8 replicates the module's names with a leading underscore.
-func indexChangeOf(name []byte) indexChange {
-	name = bytes.TrimPrefix(name, []byte("_"))
-	is := func(word string) bool { return engine.IsKeyword(name, word) }
-	switch {
-	case is("FT._CREATEIFNX"), is("FT.CREATE"):
-		return createsIndex
-	case is("FT._DROPINDEXIFX"), is("FT._DROPIFX"):
-		return dropsIndex
-	case is("FLUSHDB"), is("FLUSHALL"):
-		return dropsAllIndexes
-	}
-	return keepsIndexes
-}
-
-// keepsKeys reports whether the command changes an index and nothing else. If it has deleted documents, the master
-// replicates that separately.
-func (c indexChange) keepsKeys() bool { return c == createsIndex || c == dropsIndex }
-
-// edit applies a command that has succeeded on a master, and reports whether its effect is known. It is not if the
-// command drops an unknown name, which may be an alias, or creates an index with an unsupported option.
-func (set indexSet) edit(args [][]byte, isFromTroupe bool) bool {
-	change := indexChangeOf(args[0])
-	if change == dropsAllIndexes {
-		clear(set)
-		return true
-	}
-	name := string(args[1])
-	_, exists := set[name]
-	if change == createsIndex && exists && isFromTroupe { // Its snapshot has the exact definition.
-		return true
-	}
-	delete(set, name)
-	if change == dropsIndex {
-		return exists || isFromTroupe
-	}
-	def, err := schema.Parse(args[1:])
-	if err != nil {
-		return false
-	}
-	def.HasSkipInitialScan = def.HasSkipInitialScan || isFromTroupe // See propagate.IndexChanges.
-	set[name] = def
-	return true
 }
 
 // applyIndexChanges applies commands, given in RESP, to the cluster's indexes.
@@ -161,7 +90,7 @@ func (l *masterLink) applyIndexChanges(commands []byte) error {
 		commands = commands[n:]
 	}
 	if len(unknown) > 0 {
-		warnings, err := l.refreshIndexes(set, unknown)
+		warnings, err := l.refreshIndexes(&set)
 		if err != nil { // The keys are unaffected, so the import continues.
 			warnings = []string{fmt.Sprintf("A change to the search index %.80q may be missing (%.200s). "+
 				"Run `troupe import check`.", unknown[0], err)}
@@ -171,11 +100,18 @@ func (l *masterLink) applyIndexChanges(commands []byte) error {
 	return l.job.setIndexes(set)
 }
 
-// readIndexes returns the indexes of all masters, once the cluster has caught up with them.
+// readIndexes returns the indexes of all masters, once the cluster has caught up with them. The result has only
+// those aliases that the cluster knows of.
 func (c *checker) readIndexes() (*sourceIndexes, error) {
+	local, err := c.job.indexes()
+	if err != nil {
+		return nil, err
+	}
 	all := newSourceIndexes()
+	all.mayLackAliases = c.links[0].scanner != nil ||
+		slices.Contains(c.job.currentStatus().IndexWarnings, aliasesWarning)
 	for i, source := range c.sources {
-		if err := all.addMaster(source); err != nil {
+		if err := all.addMaster(source, local.aliases()); err != nil {
 			return nil, err
 		}
 		if _, _, err := c.read(i, nil); err != nil {

@@ -1,7 +1,6 @@
 package upstream
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -76,14 +75,12 @@ func parseIndexInfo(name string, v client.Value) (*schema.Index, error) {
 		args = append(args, flag.Text)
 	}
 	args = append(args, []byte("SCHEMA"))
+	var parts [][][]byte
 	for _, field := range info["attributes"].Elems {
 		args.addField(field)
+		parts, args = append(parts, args), nil
 	}
-	def, err := schema.Parse(args)
-	if err == nil && len(def.Fields) != len(info["attributes"].Elems) {
-		return nil, errors.New("the name of a field reads like an option")
-	}
-	return def, err
+	return schema.ParseParts(parts)
 }
 
 // addField adds a field. Its description has pairs, which begin with its identifier, name and type, and then flags.

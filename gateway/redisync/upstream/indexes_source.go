@@ -9,16 +9,18 @@ import (
 
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/resp/client"
-	"github.com/troupedb/troupe/shard/search/schema"
+	"github.com/troupedb/troupe/shard/definitions"
 )
 
 // maxIndexWarnings limits Status.IndexWarnings, apart from a final omittedWarning.
 const maxIndexWarnings = 20
 
 const (
-	omittedWarning       = "Further warnings about search indexes are omitted."
-	refusedListWarning   = "Search indexes are not imported, because the source refuses FT._LIST."
-	hiddenOptionsWarning = "The source does not report the aliases, synonyms and some options of its search indexes, " +
+	omittedWarning     = "Further warnings about search indexes are omitted."
+	refusedListWarning = "Search indexes are not imported, because the source refuses FT._LIST."
+	aliasesWarning     = "Aliases of search indexes may be missing, because the source cannot list them. " +
+		"Add them with FT.ALIASUPDATE after the switch."
+	hiddenOptionsWarning = "The source does not report the synonyms and some options of its search indexes, " +
 		"such as SKIPINITIALSCAN. An imported index can therefore have more documents, and FT.DROPINDEX refuses DD " +
 		"for it. To allow DD, drop the index after the switch and create it again. The cluster has lower limits " +
 		"on the size of a document, so compare hash_indexing_failures in FT.INFO before the switch."
@@ -26,18 +28,19 @@ const (
 
 // sourceIndexes is what masters have reported about their search indexes.
 type sourceIndexes struct {
-	indexes   indexSet
-	skipped   map[string]error // why an index cannot be imported, by the result of escapeLineBreaks for its name
-	isRefused bool             // A master has refused to list its indexes.
-	settings  searchSettings
+	indexes        indexSet
+	skipped        map[string]error // why an index cannot be imported, by the result of escapeLineBreaks for its name
+	isRefused      bool             // A master has refused to list its indexes.
+	mayLackAliases bool
+	settings       searchSettings
 }
 
 func newSourceIndexes() *sourceIndexes {
-	return &sourceIndexes{indexes: indexSet{}, skipped: map[string]error{}}
+	return &sourceIndexes{skipped: map[string]error{}}
 }
 
-// addMaster reads the indexes and the search settings of a master.
-func (s *sourceIndexes) addMaster(conn *checkConn) error {
+// addMaster reads the indexes and the search settings of a master, and the aliases among the candidates.
+func (s *sourceIndexes) addMaster(conn *checkConn, candidates []string) error {
 	list, err := conn.doOne(request{"FT._LIST"})
 	switch {
 	case isRefusal(err):
@@ -52,6 +55,9 @@ func (s *sourceIndexes) addMaster(conn *checkConn) error {
 			return err
 		}
 	}
+	if err := s.addAliases(conn, candidates); err != nil {
+		return err
+	}
 	return s.settings.addMaster(conn.do)
 }
 
@@ -65,7 +71,7 @@ func (s *sourceIndexes) addIndex(conn *checkConn, names ...string) error {
 		}
 		def, err := parseIndexInfo(name, info[0])
 		if err == nil {
-			s.indexes[name] = def
+			s.indexes.put(def)
 			continue
 		}
 		if info[0].Kind == client.Error {
@@ -78,20 +84,42 @@ func (s *sourceIndexes) addIndex(conn *checkConn, names ...string) error {
 	return nil
 }
 
+// addAliases adds each candidate for which FT.INFO describes an index with another name.
+func (s *sourceIndexes) addAliases(conn *checkConn, candidates []string) error {
+	var requests []request
+	for _, name := range slices.DeleteFunc(candidates, s.indexes.has) {
+		requests = append(requests, request{"FT.INFO", name})
+	}
+	return conn.pipeline(requests, func(i int, info client.Value) error {
+		if info.Kind == client.Error {
+			return nil
+		}
+		index := string(replyFields(info)["index_name"].Text)
+		if !s.indexes.has(index) {
+			index = unescapeLineBreaks(index)
+		}
+		s.indexes.setAlias(requests[i][1], index)
+		return nil
+	})
+}
+
 // warnings describes what the import has left out, given the cluster's indexes. A skipped index gets no warning if the
 // cluster has received its definition through the replication stream.
 func (s *sourceIndexes) warnings(local indexSet, settings *config.Store) (warnings []string) {
 	if s.isRefused {
 		warnings = append(warnings, refusedListWarning)
 	}
-	if len(local)+len(s.skipped) > 0 {
+	if local.table.Len()+len(s.skipped) > 0 {
 		warnings = append(warnings, s.settings.warnings(settings)...)
 	}
+	if s.mayLackAliases && local.table.Len() > 0 {
+		warnings = append(warnings, aliasesWarning)
+	}
 	missing, refusesDD := maps.Clone(s.skipped), false
-	for name, def := range local {
+	for _, def := range local.all() {
 		refusesDD = refusesDD || def.HasSkipInitialScan
-		if s.indexes[name] == nil {
-			delete(missing, escapeLineBreaks(name))
+		if !s.indexes.has(def.Name) {
+			delete(missing, escapeLineBreaks(def.Name))
 		}
 	}
 	if refusesDD {
@@ -109,51 +137,54 @@ func (s *sourceIndexes) differences(local indexSet) (differences []string) {
 	add := func(name, difference string) {
 		differences = append(differences, fmt.Sprintf("the search index %.80q %s", name, difference))
 	}
-	for name, def := range s.indexes {
-		if local[name] == nil {
-			add(name, "exists only in the source")
-		} else if !sameIndex(def, local[name]) {
-			add(name, "covers other keys or fields")
+	for _, def := range s.indexes.all() {
+		if !local.has(def.Name) {
+			add(def.Name, "exists only in the source")
+		} else if !sameIndex(def, local.get(def.Name)) {
+			add(def.Name, "covers other keys or fields")
 		}
 	}
-	for name := range local {
-		if s.indexes[name] == nil && s.skipped[escapeLineBreaks(name)] == nil && !s.isRefused {
-			add(name, "exists only in the cluster")
+	for _, def := range local.all() {
+		if !s.indexes.has(def.Name) && !s.isSkipped(def.Name) {
+			add(def.Name, "exists only in the cluster")
+		}
+	}
+	for _, alias := range local.aliases() {
+		index := definitions.Resolve(local.table, alias)
+		if s.indexes.has(index) && definitions.Resolve(s.indexes.table, alias) != index {
+			add(index, fmt.Sprintf("has the alias %.80q only in the cluster", alias))
 		}
 	}
 	slices.Sort(differences)
 	return differences
 }
 
-// refreshIndexes asks the master for the effect of commands that could not be replayed, given the names in them. It
-// removes the indexes that the master no longer has from set, and adds those with the given names.
-func (l *masterLink) refreshIndexes(set indexSet, names []string) (warnings []string, _ error) {
+// isSkipped reports whether the source may have an index that it could not describe.
+func (s *sourceIndexes) isSkipped(name string) bool {
+	return s.isRefused || s.skipped[escapeLineBreaks(name)] != nil
+}
+
+// refreshIndexes asks the master for the effect of commands that could not be replayed, and applies that to set.
+func (l *masterLink) refreshIndexes(set *indexSet) (warnings []string, _ error) {
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel() // closes the connection
 	conn, err := l.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list, err := conn.doOne(request{"FT._LIST"})
-	if err != nil {
+	source := newSourceIndexes()
+	if err := source.addMaster(conn, nil); err != nil {
 		return nil, err
 	}
-	listed := map[string]bool{}
-	for _, name := range list.Elems {
-		listed[escapeLineBreaks(string(name.Text))] = true
-	}
-	maps.DeleteFunc(set, func(name string, _ *schema.Index) bool { return !listed[escapeLineBreaks(name)] })
-	source := newSourceIndexes()
-	for _, name := range names {
-		if set[name] != nil || !listed[escapeLineBreaks(name)] {
-			continue
-		}
-		if err := source.addIndex(conn, name); err != nil {
-			return nil, err
+	for _, def := range set.all() {
+		if !source.indexes.has(def.Name) && !source.isSkipped(def.Name) {
+			set.drop(def.Name)
 		}
 	}
-	maps.Copy(set, source.indexes)
-	return source.warnings(set, l.job.Settings), nil
+	for _, def := range source.indexes.all() {
+		set.update(def)
+	}
+	return source.warnings(*set, l.job.Settings), nil
 }
 
 // updateIndexWarnings removes the outdated warnings from the status, and then adds the current ones. It logs

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -46,7 +45,7 @@ type replacement struct {
 }
 
 func newReplacement(j *job) *replacement {
-	r := &replacement{job: j, indexes: indexSet{}}
+	r := &replacement{job: j}
 	r.ctx, r.cancel = context.WithCancelCause(j.ctx)
 	if j.upload != nil {
 		r.source = &uploadSource{job: j}
@@ -65,7 +64,7 @@ func (r *replacement) receive() error {
 		return err
 	}
 	for _, p := range parts {
-		maps.Copy(r.indexes, p.indexes)
+		r.indexes.add(p.indexes)
 	}
 	r.job.reportStaged(parts)
 	return nil
@@ -149,6 +148,7 @@ type stagedData struct {
 	libraries []sourceLibraries // of each snapshot
 	indexes   indexSet
 
+	moduleStrings map[string]rdb.ModuleStrings // of the last snapshot
 	indexWarnings []string
 }
 
@@ -157,7 +157,7 @@ func newStagedData(j *job) (*stagedData, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary file for the imported data: %w", err)
 	}
-	return &stagedData{job: j, file: file, indexes: indexSet{}}, nil
+	return &stagedData{job: j, file: file}, nil
 }
 
 func (s *stagedData) close() { s.file.Close() }
@@ -189,7 +189,7 @@ func (s *stagedData) verify(origin string, in io.Reader, skip skipFunc) (*rdb.Su
 		return nil, fatalError{err}
 	}
 	s.keys += sum.Keys
-	s.modules = append(s.modules, sum.SkippedModules...)
+	s.modules, s.moduleStrings = append(s.modules, sum.SkippedModules...), sum.ModuleStrings
 	set, err := s.job.compileLibraries(sum.Libraries)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,9 @@
 package propagate
 
 import (
+	"strings"
+
+	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/search/schema"
@@ -12,11 +15,25 @@ import (
 // IndexChanges calls emit with the commands that turn the indexes of one table into those of another. They must run in
 // database 0. Like those that the search module replicates, they succeed if the change has already been made.
 func IndexChanges(from, to *keyspace.Definitions, emit func(name string, args ...[]byte)) error {
+	kept := from
+	if to.Len() == 0 { // This spares a flush from copying the table for each index.
+		kept = nil
+	}
 	for name, encoded := range from.All(keyspace.IndexDefinition) {
-		if next, _ := to.Get(keyspace.IndexDefinition, name); next != encoded {
+		if next, _ := to.Get(keyspace.IndexDefinition, name); !strings.HasPrefix(next, encoded) { // not even altered
 			emit("FT._DROPINDEXIFX", []byte(name))
+			kept = definitions.WithoutIndex(kept, name)
 		}
 	}
+	if err := schemaChanges(kept, to, emit); err != nil {
+		return err
+	}
+	aliasChanges(kept, to, emit)
+	return nil
+}
+
+// schemaChanges creates and alters indexes. Each index in from must be in to, perhaps with more fields.
+func schemaChanges(from, to *keyspace.Definitions, emit func(name string, args ...[]byte)) error {
 	for name, encoded := range to.All(keyspace.IndexDefinition) {
 		if previous, _ := from.Get(keyspace.IndexDefinition, name); previous == encoded {
 			continue
@@ -26,9 +43,30 @@ func IndexChanges(from, to *keyspace.Definitions, emit func(name string, args ..
 			return err
 		}
 		def.HasSkipInitialScan = false // The server may already have keys that are newer than the index.
-		emit("FT._CREATEIFNX", def.Args()...)
+		create, alters := def.CreateArgs()
+		if base := definitions.Index(from, name); base != nil {
+			alters = def.AlterArgs(len(base.Fields))
+		} else {
+			emit("FT._CREATEIFNX", create...)
+		}
+		for _, args := range alters {
+			emit("FT._ALTERIFNX", args...)
+		}
 	}
 	return nil
+}
+
+func aliasChanges(from, to *keyspace.Definitions, emit func(name string, args ...[]byte)) {
+	for alias := range from.All(keyspace.AliasDefinition) {
+		if _, exists := to.Get(keyspace.AliasDefinition, alias); !exists {
+			emit("FT._ALIASDELIFX", []byte(alias))
+		}
+	}
+	for alias, index := range to.All(keyspace.AliasDefinition) {
+		if previous, _ := from.Get(keyspace.AliasDefinition, alias); previous != index {
+			emit("FT.ALIASUPDATE", []byte(alias), []byte(index))
+		}
+	}
 }
 
 // emitIndexes emits the result of IndexChanges. Only the shard with slot 0 does so, because all have the same table.

@@ -15,7 +15,9 @@ type Info struct {
 	Size      index.Size
 	// Backfills is the number of backfills that are running. They have visited Scanned of their ToScan keys.
 	Backfills, Scanned, ToScan int
-	Failures                   Failures
+	// Altering is the number of nodes on which queries still use the schema from before FT.ALTER.
+	Altering int
+	Failures Failures
 	// Queries counts the calls that the node has coordinated, and Cursors those of its cursors that are open.
 	Queries, Cursors int
 	// AllCursors also counts the cursors of the other indexes that still exist.
@@ -79,7 +81,7 @@ func (in *Info) counters() []*int {
 	return []*int{
 		&in.Documents, &in.Backfills, &in.Scanned, &in.ToScan, &in.Queries, &in.Cursors, &s.Entries, &s.Terms,
 		&s.Postings, &s.Positions, &s.EntryBytes, &s.TermBytes, &s.PostingBytes, &s.ColumnBytes, &s.VectorBytes,
-		&s.ShapeBytes, &s.Unlinked, &s.Vectors, &in.AllCursors,
+		&s.ShapeBytes, &s.Unlinked, &s.Vectors, &in.AllCursors, &in.Altering,
 	}
 }
 
@@ -92,9 +94,9 @@ func (in *Info) Add(other Info) {
 	in.Failures.Add(other.Failures)
 }
 
-// Progress returns the fraction of the keys that has been indexed. It is 1 only if no backfill is running.
+// Progress returns the fraction of the keys that has been indexed. It is 1 only if queries can use the whole index.
 func (in *Info) Progress() float64 {
-	if in.Backfills == 0 {
+	if in.Backfills+in.Altering == 0 {
 		return 1
 	}
 	return float64(in.Scanned) / float64(max(in.ToScan, in.Scanned+1))

@@ -115,7 +115,7 @@ func (in *Info) describeActivity(settings *Settings) entries {
 	return entries{
 		"hash_indexing_failures", in.Failures.Count(),
 		"total_indexing_time", 0.0,
-		"indexing", min(in.Backfills, 1),
+		"indexing", min(in.Backfills+in.Altering, 1),
 		"percent_indexed", in.Progress(),
 		"number_of_uses", in.Queries,
 		"cleaning", 0,

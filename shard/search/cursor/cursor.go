@@ -68,7 +68,7 @@ func (p Page) Write(out *reply.Writer, budget *work.Budget) error {
 type Cursor struct {
 	id       ID
 	indexID  uint64
-	index    string
+	names    [2]string // that of the index, and the one in the query, which may be an alias
 	prefixes []string
 	maxOpen  int // limits the cursors of the index
 
@@ -80,11 +80,12 @@ type Cursor struct {
 
 // New returns the first page of a result, and a cursor that owns the rest. That is needed only if first.Next is not 0.
 func New(
-	id ID, def *schema.Index, result *pipeline.Result, options pipeline.CursorOptions, settings *call.Settings,
+	id ID, name string, def *schema.Index, result *pipeline.Result, options pipeline.CursorOptions,
+	settings *call.Settings,
 ) (c *Cursor, first Page) {
 	maxIdle := settings.MaxCursorIdle
 	c = &Cursor{
-		id: id, indexID: def.ID, index: def.Name, prefixes: def.Prefixes, maxOpen: settings.MaxCursors,
+		id: id, indexID: def.ID, names: [2]string{def.Name, name}, prefixes: def.Prefixes, maxOpen: settings.MaxCursors,
 		rest: result, count: cmp.Or(options.Count, defaultCount), bytes: result.Size() + len(def.Name),
 		maxIdle: min(cmp.Or(time.Duration(options.MaxIdleMillis)*time.Millisecond, maxIdle), maxIdle),
 	}
@@ -167,7 +168,7 @@ type Access struct {
 func (t *Table) takeLocked(a Access) (*Cursor, error) {
 	c := t.cursors[a.ID]
 	switch {
-	case c == nil || c.index != a.Index || c.hasExpired(a.Now):
+	case c == nil || !slices.Contains(c.names[:], a.Index) || c.hasExpired(a.Now):
 		return nil, ErrNotFound
 	case slices.ContainsFunc(c.prefixes, func(prefix string) bool { return !a.MayRead(prefix) }):
 		return nil, ErrDenied

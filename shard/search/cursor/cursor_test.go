@@ -20,7 +20,8 @@ func newCursor(id ID) *Cursor {
 	for i := range 10 {
 		result.Rows = append(result.Rows, pipeline.Row{expr.Number(float64(i))})
 	}
-	c, _ := New(id, def, result, pipeline.CursorOptions{Count: 1, MaxIdleMillis: 1000}, &call.DefaultSettings)
+	options := pipeline.CursorOptions{Count: 1, MaxIdleMillis: 1000}
+	c, _ := New(id, def.Name, def, result, options, &call.DefaultSettings)
 	return c
 }
 

@@ -10,22 +10,36 @@ import (
 
 const idBytes = 8
 
-// Encode returns the stored form of x, which is its ID followed by its packed Args.
+// Encode returns the stored form of x, which is its ID followed by the packed arguments of FT.CREATE for each
+// field. Alter therefore only appends to it.
 func (x *Index) Encode() string {
 	encoded := argbuf.Packed(binary.LittleEndian.AppendUint64(nil, x.ID))
-	for _, arg := range x.Args() {
-		encoded = encoded.AddOne(arg)
+	for _, part := range x.parts() {
+		var packed argbuf.Packed
+		for _, arg := range part {
+			packed = packed.AddOne(arg)
+		}
+		encoded = encoded.AddOne(packed)
 	}
 	return string(encoded)
 }
+
+var errTruncated = errors.New("the definition of an index is truncated")
 
 // Decode is the inverse of Encode. Its input need not be trusted.
 func Decode(encoded string) (*Index, error) {
 	packed := argbuf.Packed(encoded)
 	if len(packed) < idBytes || !packed[idBytes:].Valid() {
-		return nil, errors.New("the definition of an index is truncated")
+		return nil, errTruncated
 	}
-	x, err := parse(packed[idBytes:].Args())
+	var parts [][][]byte
+	for _, part := range packed[idBytes:].Args() {
+		if !argbuf.Packed(part).Valid() {
+			return nil, errTruncated
+		}
+		parts = append(parts, argbuf.Packed(part).Args())
+	}
+	x, err := ParseParts(parts)
 	if err != nil {
 		return nil, fmt.Errorf("the definition of an index is invalid: %w", err)
 	}
@@ -33,8 +47,8 @@ func Decode(encoded string) (*Index, error) {
 	return x, nil
 }
 
-// Args returns arguments for FT.CREATE, without the command's name, that define the same index.
-func (x *Index) Args() [][]byte {
+// parts returns the argument of ParseParts that defines the same index, with one part for each field.
+func (x *Index) parts() (parts [][][]byte) {
 	var a arguments
 	a.add(x.Name, "ON", x.KeyType())
 	a.addList("PREFIX", x.Prefixes)
@@ -50,8 +64,9 @@ func (x *Index) Args() [][]byte {
 	a.add("SCHEMA")
 	for i := range x.Fields {
 		a.addField(&x.Fields[i])
+		parts, a = append(parts, a), nil
 	}
-	return a
+	return parts
 }
 
 // Flags returns the options of x that have no value, in the order of FT.INFO.

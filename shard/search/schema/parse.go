@@ -9,19 +9,24 @@ import (
 	"github.com/troupedb/troupe/shard/search/option"
 )
 
+var errTooLarge = option.Errorf("ERR the definition of an index is limited to %d bytes", MaxBytes)
+
 // Parse parses the arguments of FT.CREATE that follow the command's name. The result does not refer to them. The error
 // is a reply.Error.
 func Parse(args [][]byte) (*Index, error) {
 	if argbuf.Size(args) > MaxBytes {
-		return nil, option.Errorf("ERR the definition of an index is limited to %d bytes", MaxBytes)
+		return nil, errTooLarge
 	}
-	return parse(args)
+	return ParseParts([][][]byte{args})
 }
 
-func parse(args [][]byte) (*Index, error) {
-	if len(args) == 0 {
+// ParseParts is like Parse for arguments that are divided between fields, so that the name of a field cannot be taken
+// for an option. The first part must include a field. ParseParts does not apply MaxBytes.
+func ParseParts(parts [][][]byte) (*Index, error) {
+	if len(parts) == 0 || len(parts[0]) == 0 {
 		return nil, reply.WrongArity("FT.CREATE")
 	}
+	args := parts[0]
 	x := &Index{Name: string(args[0]), Language: DefaultLanguage, Score: 1, byName: map[string]int{}}
 	p := parser{Scanner: option.Scanner{Args: args[1:]}, index: x}
 	if err := p.options(); err != nil {
@@ -30,10 +35,8 @@ func parse(args [][]byte) (*Index, error) {
 	if p.Len() == 0 {
 		return nil, reply.Error("Fields arguments are missing")
 	}
-	for p.Len() > 0 {
-		if err := p.field(); err != nil {
-			return nil, err
-		}
+	if err := p.fields(parts[1:]); err != nil {
+		return nil, err
 	}
 	if err := x.bindFilter(); err != nil {
 		return nil, err

@@ -9,6 +9,17 @@ import (
 	"github.com/troupedb/troupe/shard/search/shape"
 )
 
+// fields reads the remaining arguments, and then each of the further parts.
+func (p *parser) fields(further [][][]byte) (err error) {
+	for _, part := range append([][][]byte{p.Args[p.Pos:]}, further...) {
+		p.Scanner = option.Scanner{Args: part}
+		for err == nil && p.Len() > 0 {
+			err = p.field()
+		}
+	}
+	return err
+}
+
 // field reads a field and adds it to the index.
 func (p *parser) field() error {
 	x := p.index
@@ -44,7 +55,7 @@ func (p *parser) fieldName(f *Field) error {
 		f.Name, _ = p.Text()
 	}
 	if p.index.Field(f.Name) != nil {
-		return option.Errorf("Duplicate field in schema - %s", f.Name)
+		return option.Errorf(duplicatePrefix+"%s", f.Name)
 	}
 	return nil
 }

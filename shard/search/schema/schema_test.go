@@ -42,7 +42,7 @@ func FuzzParse(f *testing.F) {
 		}
 		x.ID = 1 << 60
 		if decoded, err := Decode(x.Encode()); err != nil || !reflect.DeepEqual(decoded, x) {
-			t.Fatalf("%q became %+v (%v), want %+v", x.Args(), decoded, err, x)
+			t.Fatalf("%q became %+v (%v), want %+v", x.Encode(), decoded, err, x)
 		}
 	})
 }

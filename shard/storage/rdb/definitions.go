@@ -26,6 +26,9 @@ func (r *reader) readDefinitions(encoded []byte) {
 // SearchModuleData is the element of Summary.SkippedModules that stands for the indexes of Redis's search module.
 const SearchModuleData = "ft_index0"
 
+// DictionaryModuleData is like SearchModuleData for the dictionaries of FT.DICTADD.
+const DictionaryModuleData = "scdtype00"
+
 // SearchModuleAdvice tells an operator about a file with SearchModuleData.
 const SearchModuleAdvice = "Search indexes cannot be read from a file that Redis has written. Create them again " +
 	"with FT.CREATE, or import from the running server."

@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
@@ -24,9 +25,52 @@ func (r *reader) skipModuleData() {
 		case codec.ModuleDouble:
 			r.Decoder.Bytes(8)
 		case codec.ModuleString:
-			r.Text()
+			r.noteModuleString(name, r.Text())
 		default:
 			r.Fail("the data of the module %s contains an item with unknown tag %d", name, tag)
 		}
+	}
+}
+
+// These limit the ModuleStrings of one module.
+const (
+	maxModuleStrings     = 100_000
+	maxModuleStringBytes = 4 << 20
+)
+
+// ModuleStrings holds the distinct strings in the data that a module stores outside of keys, without a final zero byte.
+// They include the names of whatever that data describes, in any release of the module.
+type ModuleStrings struct {
+	Set         map[string]struct{}
+	IsTruncated bool
+
+	bytes int
+}
+
+// modulesWithNames lists the modules for which Summary.ModuleStrings has an element.
+var modulesWithNames = []string{SearchModuleData, DictionaryModuleData}
+
+func (r *reader) noteModuleString(module string, text []byte) {
+	if !slices.Contains(modulesWithNames, module) {
+		return
+	}
+	if r.ModuleStrings == nil {
+		r.ModuleStrings = map[string]ModuleStrings{}
+	}
+	found := r.ModuleStrings[module]
+	found.add(bytes.TrimSuffix(text, []byte{0}))
+	r.ModuleStrings[module] = found
+}
+
+func (m *ModuleStrings) add(text []byte) {
+	if m.Set == nil {
+		m.Set = map[string]struct{}{}
+	}
+	switch _, isKnown := m.Set[string(text)]; {
+	case isKnown:
+	case len(m.Set) == maxModuleStrings || m.bytes+len(text) > maxModuleStringBytes:
+		m.IsTruncated = true
+	default:
+		m.Set[string(text)], m.bytes = struct{}{}, m.bytes+len(text)
 	}
 }

@@ -68,6 +68,8 @@ type Summary struct {
 	Definitions *keyspace.Definitions
 	// SkippedModules lists the modules whose auxiliary data, such as index definitions, was skipped.
 	SkippedModules []string
+	// ModuleStrings has the strings in SearchModuleData and DictionaryModuleData.
+	ModuleStrings map[string]ModuleStrings
 	// Memory is the estimated number of bytes that each shard's keys need. It tends to underestimate.
 	Memory []int64
 }

@@ -7,11 +7,12 @@ import (
 
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/shard/definitions"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// A merge creates the search indexes that the cluster lacks. It never replaces or drops one, because queries would fail
-// until the index had been built again.
+// A merge creates the search indexes and aliases that the cluster lacks. It never replaces or drops one, because
+// queries would fail until the index had been built again.
 
 // readIndexes decodes the file's indexes, if they are selected.
 func (m *mergeRun) readIndexes() (err error) {
@@ -30,16 +31,41 @@ func (m *mergeRun) createIndexes() error {
 		if err := m.selectDB(0); err != nil {
 			return err
 		}
-		args := []string{"FT.CREATE"}
-		for _, arg := range def.Args() {
-			args = append(args, string(arg))
+		create, alters := def.CreateArgs()
+		err := m.define("FT.CREATE", create)
+		for i := 0; i < len(alters) && err == nil; i++ {
+			err = m.define("FT.ALTER", alters[i])
 		}
-		_, err := m.node.Call(args...)
 		switch {
 		case err == nil:
 			m.printf("Created the search index %.80q.", def.Name)
 		case !strings.HasSuffix(err.Error(), "already exists"):
 			return fmt.Errorf("cannot create the search index %.80q: %w", def.Name, err)
+		}
+	}
+	return m.createAliases()
+}
+
+func (m *mergeRun) define(name string, args [][]byte) error {
+	words := []string{name}
+	for _, arg := range args {
+		words = append(words, string(arg))
+	}
+	_, err := m.node.Call(words...)
+	return err
+}
+
+func (m *mergeRun) createAliases() error {
+	if !m.selection.HasIndexes() {
+		return nil
+	}
+	for alias, index := range m.file.Definitions.All(keyspace.AliasDefinition) {
+		_, err := m.node.Call("FT.ALIASADD", alias, index)
+		switch {
+		case err == nil:
+			m.printf("Created the alias %.80q of the search index %.80q.", alias, index)
+		case !strings.HasSuffix(err.Error(), "already exists") && !strings.HasSuffix(err.Error(), "index name"):
+			return fmt.Errorf("cannot create the alias %.80q: %w", alias, err)
 		}
 	}
 	return nil
