@@ -51,7 +51,7 @@ func searches(c *saga.Call) bool {
 	return slices.ContainsFunc(args, searchCommand.Match)
 }
 
-var searchCommand = regexp.MustCompile(`FT\.(SEARCH|TAGVALS|AGGREGATE|HYBRID|PROFILE|EXPLAIN)`)
+var searchCommand = regexp.MustCompile(`FT\.(SEARCH|TAGVALS|AGGREGATE|HYBRID|PROFILE|EXPLAIN|SPELLCHECK)`)
 
 // TestModesAgreeWhenBusy runs the lines in whichever mode is possible while another client keeps locking the mailboxes
 // and read-locking the keys.

@@ -65,6 +65,7 @@ var purePackages = []string{
 	"shard/search/scalar",
 	"shard/search/schema",
 	"shard/search/shape",
+	"shard/search/spelling",
 	"shard/search/stored",
 	"shard/search/text",
 	"shard/storage/rdb",

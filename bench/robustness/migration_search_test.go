@@ -26,21 +26,26 @@ const searchIndexes = "FT.CREATE plain SCHEMA t TEXT|FT.CREATE dropped SCHEMA n 
 	"v VECTOR HNSW 10 TYPE FLOAT16 DIM 2 DISTANCE_METRIC IP M 8 EF_CONSTRUCTION 50 INDEXMISSING|" +
 	"FT.ALIASADD kept options|FT.ALIASADD moved dropped|FT.ALIASADD removed options|FT.ALIASADD orphan plain|" +
 	"FT.CREATE altered SCHEMA t TEXT|FT.ALTER altered SCHEMA ADD weight NUMERIC|" +
+	"FT.CREATE sounds SCHEMA q TEXT NOSTEM PHONETIC dm:fr t TEXT r AS a-b TEXT PHONETIC dm:en u TEXT NOSTEM|" +
+	"FT.SYNUPDATE sounds greetings hello Hi|FT.SYNUPDATE plain lost x y|FT.DICTADD slang Hiya yo|FT.DICTADD gone x|" +
 	"FT.CREATE flat SCORE 0 NOFIELDS STOPWORDS 0 SCHEMA f VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
 
 const (
-	searchDocuments = "HSET doc:1 t hello n 1|HSET old:1 n 1|HSET old:2 n text"
-	searchValues    = searchIndexes + "|" + searchDocuments
-	searchJSON      = `FT.CREATE json ON JSON SCHEMA $.c AS c TAG SORTABLE $.n NUMERIC|JSON.SET doc:2 $ {"c":"x"}`
+	searchDocuments = "HSET doc:1 t hello n 1|HSET old:1 n 1|HSET old:2 n text|" +
+		"HSET q q fone|HSET r r fone|HSET u u fone"
+	searchValues = searchIndexes + "|" + searchDocuments
+	searchJSON   = `FT.CREATE json ON JSON SCHEMA $.c AS c TAG SORTABLE $.n NUMERIC|JSON.SET doc:2 $ {"c":"x"}`
 )
 
 // searchWrites uses every write command of the search module.
 const searchWrites = "FT.CREATE later PREFIX 1 doc: SCHEMA n NUMERIC|FT.DROPINDEX deleted DD|" +
 	"FT.ALIASUPDATE moved later|FT.ALIASADD added dropped|FT.DROPINDEX added|FT.ALIASADD added unindexed|" +
 	"FT.ALIASDEL removed|FT.ALTER later SCHEMA ADD t TEXT|FT.ALTER added SCHEMA ADD c TAG|" +
+	"FT.SYNUPDATE sounds greetings SKIPINITIALSCAN hey|FT.SYNUPDATE kept pets cat dog|" +
+	"FT.DICTADD slang howdy|FT.DICTDEL slang yo|FT.DICTDEL gone x|FT.DICTADD new x|" +
 	"MULTI|FT.DROPINDEX plain|HSET doc:3 t x n 3|FT.CREATE plain SCHEMA t TAG|EXEC"
 
-// readIndexes returns the definition and the documents of each index, and the index of each alias.
+// readIndexes returns the definition, synonyms and documents of each index, the aliases and the dictionaries.
 func readIndexes(t *testing.T, addr string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -58,8 +63,17 @@ func readIndexes(t *testing.T, addr string) map[string]string {
 		for _, key := range mustDoAt(t, addr, "FT.SEARCH", name, "*", "NOCONTENT", "LIMIT", "0", "1000").Elems {
 			lines = append(lines, string(key.Text))
 		}
+		for _, key := range mustDoAt(t, addr, "FT.SEARCH", name, "hi|phone", "NOCONTENT").Elems {
+			lines = append(lines, "expanded "+string(key.Text))
+		}
+		for word, groups := range namedFields(mustDoAt(t, addr, "FT.SYNDUMP", name)) {
+			lines = append(lines, word+" "+quoteReply(groups))
+		}
 		slices.Sort(lines)
 		all[name] = strings.Join(lines, "\n")
+	}
+	for _, name := range []string{"slang", "gone", "new"} {
+		all["dictionary "+name] = quoteReply(mustDoAt(t, addr, "FT.DICTDUMP", name))
 	}
 	conn := dial(t, addr)
 	for _, alias := range []string{"kept", "moved", "removed", "orphan", "added"} {
@@ -94,6 +108,19 @@ func TestImportOfIndexes(t *testing.T) {
 	troupeImport(t, node, 0, "", "redis://"+source.listen("_FT._CREATEIFNX later SCHEMA other TAG"), "--yes")
 	awaitReply(t, node, "other", "FT.INFO", "later")
 	troupeImport(t, node, 1, `the search index "later" covers other keys or fields`, "check")
+	troupeImport(t, node, 0, "", "stop", "--yes")
+
+	addr = source.listen("_ft.synupdate sounds g extra|_ft.dictadd slang extra")
+	troupeImport(t, node, 0, "", "redis://"+addr, "--yes")
+	awaitReply(t, node, "extra", "FT.DICTDUMP", "slang")
+	troupeImport(t, node, 1, `"sounds" has other synonyms`, "check")
+	troupeImport(t, node, 1, `"slang" has other words`, "check")
+	troupeImport(t, node, 0, "", "stop", "--yes")
+
+	addr = source.listen("_ft.synupdate sounds g " + strings.Repeat("x", 600_000) + "|_ft.dictadd slang last")
+	troupeImport(t, node, 0, "", "redis://"+addr, "--yes")
+	awaitReply(t, node, "last", "FT.DICTDUMP", "slang")
+	troupeImport(t, node, 0, "synonyms or dictionaries are incomplete", "check")
 	troupeImport(t, node, 0, "", "stop", "--yes")
 
 	troupeImport(t, node, 0, "Create them again with FT.CREATE", source.saveSnapshot(), "--yes")
@@ -170,7 +197,9 @@ func TestMigrationOfIndexes(t *testing.T) {
 			if rule == "-psync" {
 				troupeImport(t, node, 0, "Aliases of search indexes may be missing", "status")
 				for _, entries := range []map[string]string{got, want} {
-					maps.DeleteFunc(entries, func(name, _ string) bool { return strings.HasPrefix(name, "alias ") })
+					maps.DeleteFunc(entries, func(name, _ string) bool {
+						return strings.HasPrefix(name, "alias ") || strings.HasPrefix(name, "dictionary ")
+					})
 				}
 			}
 			expectEntries(t, rule, got, want)

@@ -85,3 +85,22 @@ func expectTimeoutInEachForm(c *servertest.Client, query []string) {
 		}
 	}
 }
+
+// The command compares 200 million pairs of words, unless it ends early as in the previous test.
+func TestExpensiveSpellCheckLeavesTheEventLoop(t *testing.T) {
+	query := "FT.SPELLCHECK i " + strings.Repeat("zzzzzz_", 4000) + " DISTANCE 4 TERMS INCLUDE d"
+	for size := 1; size <= 2; size++ {
+		nodes, _ := startStaticCluster(t, size, 4, false, func(c *server.Config) { c.Loops = 1 })
+		startCommands(t, nodes[0], expandCommands("FT.DICTADD d x50000 word#", ""))()
+		c, bystander := servertest.Dial(t, nodes[0]), servertest.Dial(t, nodes[0])
+		createAndWait(t, bystander)
+		c.SendArgs(withTimeout(query, "0")...)
+		eventually(t, "the query runs", func() bool { return !hasInfo(bystander, "number_of_uses :0") })
+		bystander.Expect("FT.DROPINDEX i", "+OK")
+		if got := c.Read(); !strings.Contains(got, "no such index") {
+			t.Fatalf("on %d nodes: got %.200s", size, got)
+		}
+		createAndWait(t, bystander)
+		expectTimeoutInEachForm(c, withTimeout(query, "1"))
+	}
+}

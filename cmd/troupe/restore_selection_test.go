@@ -108,6 +108,7 @@ func TestDryRunKeepsUsersAndSettings(t *testing.T) {
 func TestRestoreIndexes(t *testing.T) {
 	source, dir := newArchivingNode(t)
 	source.do("FT.CREATE idx SCHEMA n NUMERIC", "FT.CREATE both SCHEMA n NUMERIC", "HSET a n 1", "HSET b n 2")
+	source.do("FT.SYNUPDATE idx trees oak", "FT.DICTADD d elm")
 	at, file := source.awaitPoint(dir), filepath.Join(t.TempDir(), "dump.rdb")
 	expectText(t, "Saved 2 keys", "restore", dir, "--at", at, "--to", file)
 	target := newTestNode(t, 3, nil)
@@ -123,6 +124,10 @@ func TestRestoreIndexes(t *testing.T) {
 			target.restore(tc.preview, append(args, "--dry-run")...)
 			target.restore(" in ", append(args, "--yes")...)
 			target.expect(tc.want, "FT._LIST")
+			if strings.Contains(tc.want, "idx") {
+				target.expect("trees", "EVAL", "return redis.call('FT.SYNDUMP', 'idx')[2]", "0")
+				target.expect("elm", "FT.DICTDUMP", "d")
+			}
 			for name := range strings.FieldsSeq(tc.want) {
 				target.expect("1 b", "FT.SEARCH", name, "@n:[2 2]", "NOCONTENT", "TIMEOUT", "0")
 			}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/search/lexicon"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
@@ -34,7 +35,7 @@ func Indexes(table *keyspace.Definitions) (indexes []*schema.Index, _ error) {
 		}
 		indexes = append(indexes, def)
 	}
-	return indexes, checkReferences(table)
+	return indexes, cmp.Or(checkReferences(table), lexicon.Validate(table))
 }
 
 // checkReferences checks the aliases and the previous definitions of a table against its indexes.
@@ -86,7 +87,7 @@ func WithoutIndex(table *keyspace.Definitions, name string) *keyspace.Definition
 			deletions = append(deletions, keyspace.Definition{Kind: keyspace.AliasDefinition, Name: alias})
 		}
 	}
-	return table.Apply(deletions)
+	return lexicon.SynonymsOf(table.Apply(deletions), name).Drop()
 }
 
 // InUse returns the encoded definition that queries on an index use.

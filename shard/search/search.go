@@ -6,6 +6,7 @@ import (
 	"runtime"
 
 	"github.com/troupedb/troupe/shard/definitions"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/search/call"
 	"github.com/troupedb/troupe/shard/search/document"
 	"github.com/troupedb/troupe/shard/search/index"
@@ -179,6 +180,9 @@ func (s *Search) Version() txn.Version { return s.pin.version }
 // Digest returns a checksum of all definitions, which must be equal on all nodes.
 func (s *Search) Digest() uint64 { return s.summary.definitions.Digest() }
 
+// Definitions returns all definitions.
+func (s *Search) Definitions() *keyspace.Definitions { return s.summary.definitions }
+
 // Definition returns the index's definition, or nil if there is no such index. The methods below require one.
 func (s *Search) Definition() (def *schema.Index, encoded string) {
 	if s.index == nil {
@@ -321,3 +325,6 @@ const loadWork = 10
 
 // Now implements call.Reader.
 func (s *Search) Now() int64 { return s.view.Now }
+
+// View implements call.Reader.
+func (s *Search) View() index.View { return s.view }

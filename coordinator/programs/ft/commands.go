@@ -4,6 +4,7 @@ package ft
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/lexicon"
 )
 
 // Commands lists the commands of this package.
@@ -24,6 +25,12 @@ var Commands = []saga.Command{
 	{Spec: &explainSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &explainCLISpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &profileSpec, Run: profile, ReadsSnapshot: true},
+	{Spec: &synUpdateSpec, Run: replyOK(synUpdate)},
+	{Spec: &synDumpSpec, Run: synDump},
+	{Spec: &dictAddSpec, Run: editDictionary(lexicon.Dictionary.Add)},
+	{Spec: &dictDelSpec, Run: editDictionary(lexicon.Dictionary.Delete)},
+	{Spec: &dictDumpSpec, Run: dictDump},
+	{Spec: &spellCheckSpec, Run: runQuery, ReadsSnapshot: true},
 	{Spec: &nodeStepSpec},
 	{Spec: &getIndexesSpec, Run: getIndexes},
 	{Spec: &setIndexesSpec, Run: replyOK(setIndexes)},

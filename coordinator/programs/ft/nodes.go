@@ -47,7 +47,7 @@ func (n *nodes) run() error {
 			return err
 		}
 	}
-	c, err := n.prepare(def)
+	c, err := n.prepare(def, nil)
 	if err != nil {
 		return err
 	}

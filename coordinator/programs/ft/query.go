@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search"
 	"github.com/troupedb/troupe/shard/search/call"
@@ -18,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/pipeline"
 	"github.com/troupedb/troupe/shard/search/schema"
+	"github.com/troupedb/troupe/shard/search/spelling"
 	"github.com/troupedb/troupe/shard/search/work"
 )
 
@@ -32,6 +34,7 @@ var parsers = map[string]call.Parser{
 	hybridSpec.Name:     hybrid.Parse,
 	aggregateSpec.Name:  pipeline.ParseAggregate,
 	tagValuesSpec.Name:  call.ParseTagValues,
+	spellCheckSpec.Name: spelling.Parse,
 }
 
 const (
@@ -166,7 +169,7 @@ func (q *query) lockAllKeys() {
 
 // prepare checks that the user may read the index, which is nil if it does not exist, and parses the command. The call
 // is nil for FT.INFO.
-func (q *query) prepare(def *schema.Index) (c call.Call, err error) {
+func (q *query) prepare(def *schema.Index, table *keyspace.Definitions) (c call.Call, err error) {
 	switch {
 	case def == nil && slices.Contains([]string{searchSpec.Name, aggregateSpec.Name, hybridSpec.Name}, q.t.Cmd.Name):
 		return nil, option.Errorf("No such index %s", q.target.Index)
@@ -177,6 +180,7 @@ func (q *query) prepare(def *schema.Index) (c call.Call, err error) {
 		return nil, err
 	}
 	env := call.Env{Settings: q.settings, RESP3: q.t.Out.Proto == reply.RESP3, Host: host{q.t.Env()}}
+	env.Definitions = table
 	return q.parse(def, q.t.Args, env)
 }
 
@@ -193,7 +197,7 @@ func (q *query) runInline() error {
 		return err
 	}
 	def, _ := s.Definition()
-	c, err := q.prepare(def)
+	c, err := q.prepare(def, s.Definitions())
 	if err != nil {
 		return err
 	}

@@ -112,7 +112,8 @@ func (q *nodeQuery) plan(req *beginRequest, args [][]byte, p *pinned) error {
 		}
 	}
 	def, _ := q.search.Definition()
-	c, err := parse(def, args, call.Env{Settings: req.settings, RESP3: req.resp3, Host: q.host})
+	env := call.Env{Settings: req.settings, RESP3: req.resp3, Host: q.host, Definitions: q.search.Definitions()}
+	c, err := parse(def, args, env)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/search/lexicon"
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
@@ -18,23 +19,24 @@ import (
 // for its indexes instead. The answer is newer than the snapshot, and all masters of a Redis Cluster replicate the same
 // changes. Both are harmless, because a replicated change takes effect whether or not its index exists.
 
-// readIndexes asks a master for its indexes. No command lists their aliases, so it tries each string that the search
-// module has written to the snapshot.
+// readIndexes asks a master for its indexes. No command lists their aliases or the dictionaries, so it tries each
+// string that the search module has written to the snapshot.
 func (s *stagedData) readIndexes(conn *checkConn, settings *config.Store) error {
-	source, names := newSourceIndexes(), s.moduleStrings[rdb.SearchModuleData]
-	source.mayLackAliases = names.Set == nil || names.IsTruncated
-	err := source.addMaster(conn, slices.Sorted(maps.Keys(names.Set)))
+	names, words := s.moduleStrings[rdb.SearchModuleData], s.moduleStrings[rdb.DictionaryModuleData]
+	source := newSourceIndexes()
+	source.mayLackAliases = s.moduleStrings == nil || names.IsTruncated || words.IsTruncated
+	err := source.addMaster(conn, slices.Sorted(maps.Keys(names.Set)), slices.Sorted(maps.Keys(words.Set)))
 	s.indexes, s.indexWarnings = source.indexes, source.warnings(source.indexes, settings)
 	return err
 }
 
 // stageIndexes reads the indexes of a master whose snapshot has data of the search module.
 func (l *masterLink) stageIndexes() error {
-	i := slices.Index(l.staged.modules, rdb.SearchModuleData)
-	if i < 0 {
+	isSearch := func(module string) bool { return module == rdb.SearchModuleData || module == rdb.DictionaryModuleData }
+	if !slices.ContainsFunc(l.staged.modules, isSearch) {
 		return nil
 	}
-	l.staged.modules = slices.Delete(l.staged.modules, i, i+1)
+	l.staged.modules = slices.DeleteFunc(l.staged.modules, isSearch)
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel() // closes the connection
 	conn, err := l.connect(ctx)
@@ -97,11 +99,14 @@ func (l *masterLink) applyIndexChanges(commands []byte) error {
 		}
 		l.job.updateIndexWarnings(nil, warnings)
 	}
+	if set.lacksWords {
+		l.job.updateIndexWarnings(nil, []string{wordsWarning})
+	}
 	return l.job.setIndexes(set)
 }
 
 // readIndexes returns the indexes of all masters, once the cluster has caught up with them. The result has only
-// those aliases that the cluster knows of.
+// those aliases and dictionaries that the cluster knows of.
 func (c *checker) readIndexes() (*sourceIndexes, error) {
 	local, err := c.job.indexes()
 	if err != nil {
@@ -110,8 +115,9 @@ func (c *checker) readIndexes() (*sourceIndexes, error) {
 	all := newSourceIndexes()
 	all.mayLackAliases = c.links[0].scanner != nil ||
 		slices.Contains(c.job.currentStatus().IndexWarnings, aliasesWarning)
+	all.indexes.lacksWords = slices.Contains(c.job.currentStatus().IndexWarnings, wordsWarning)
 	for i, source := range c.sources {
-		if err := all.addMaster(source, local.aliases()); err != nil {
+		if err := all.addMaster(source, local.aliases(), lexicon.DictionaryNames(local.table)); err != nil {
 			return nil, err
 		}
 		if _, _, err := c.read(i, nil); err != nil {

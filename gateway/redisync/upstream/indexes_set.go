@@ -8,22 +8,29 @@ import (
 	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/search/lexicon"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
 // indexSet holds search indexes and what belongs to them. Its zero value is empty, and its definitions are valid.
-type indexSet struct{ table *keyspace.Definitions }
+type indexSet struct {
+	table      *keyspace.Definitions
+	lacksWords bool // Some synonyms or words of dictionaries had to be left out.
+}
 
 // addTable adds the definitions of a table that Troupe has written.
 func (set *indexSet) addTable(table *keyspace.Definitions) error {
 	if _, err := definitions.Indexes(table); err != nil {
 		return err
 	}
-	set.add(indexSet{table})
+	set.add(indexSet{table: table})
 	return nil
 }
 
 func (set *indexSet) add(other indexSet) {
+	for name := range other.table.All(keyspace.IndexDefinition) {
+		set.table = set.synonyms(name).Drop() // Their definitions must all be from the same moment.
+	}
 	set.table = set.table.Apply(slices.DeleteFunc(other.table.Entries(), func(d keyspace.Definition) bool {
 		return d.Kind == keyspace.PreviousIndexDefinition
 	}))
@@ -75,6 +82,9 @@ const (
 	dropsIndex
 	setsAlias
 	deletesAlias
+	addsSynonyms
+	addsWords
+	deletesWords
 )
 
 // searchChanges holds the commands that the search module replicates for anything but keys.
@@ -84,6 +94,8 @@ var searchChanges = map[string]indexChange{
 	"FT._DROPINDEXIFX": dropsIndex, "FT._DROPIFX": dropsIndex,
 	"FT._ALIASADDIFNX": setsAlias, "FT.ALIASUPDATE": setsAlias,
 	"FT._ALIASDELIFX": deletesAlias,
+	"FT.SYNUPDATE":    addsSynonyms,
+	"FT.DICTADD":      addsWords, "FT.DICTDEL": deletesWords,
 }
 
 // indexChangeOf returns the effect of a command. Redis 8 replicates the module's names with a leading underscore.
@@ -119,6 +131,12 @@ func (set *indexSet) edit(args [][]byte, isFromTroupe bool) (isKnown bool) {
 		set.setAlias(string(args[1]), string(args[len(args)-1]))
 	case deletesAlias:
 		set.table = set.table.Without(keyspace.AliasDefinition, string(args[1]))
+	case addsSynonyms:
+		return len(args) > 3 && set.addSynonyms(string(args[1]), lexicon.ParseUpdate(args[2:]))
+	case addsWords:
+		set.addWords(string(args[1]), args[2:])
+	case deletesWords:
+		set.deleteWords(string(args[1]), args[2:])
 	case dropsAllIndexes:
 		*set = indexSet{}
 	case keepsIndexes:

@@ -18,10 +18,11 @@ const maxIndexWarnings = 20
 const (
 	omittedWarning     = "Further warnings about search indexes are omitted."
 	refusedListWarning = "Search indexes are not imported, because the source refuses FT._LIST."
-	aliasesWarning     = "Aliases of search indexes may be missing, because the source cannot list them. " +
-		"Add them with FT.ALIASUPDATE after the switch."
-	hiddenOptionsWarning = "The source does not report the synonyms and some options of its search indexes, " +
-		"such as SKIPINITIALSCAN. An imported index can therefore have more documents, and FT.DROPINDEX refuses DD " +
+	aliasesWarning     = "Aliases of search indexes may be missing, and so may dictionaries, because the source " +
+		"has no command that lists them. Add them with FT.ALIASUPDATE and FT.DICTADD after the switch."
+	hiddenOptionsWarning = "The source does not report some options of its search indexes, such as SKIPINITIALSCAN " +
+		"or the PHONETIC of some NOSTEM fields. " +
+		"An imported index can therefore have more documents, and FT.DROPINDEX refuses DD " +
 		"for it. To allow DD, drop the index after the switch and create it again. The cluster has lower limits " +
 		"on the size of a document, so compare hash_indexing_failures in FT.INFO before the switch."
 )
@@ -31,7 +32,7 @@ type sourceIndexes struct {
 	indexes        indexSet
 	skipped        map[string]error // why an index cannot be imported, by the result of escapeLineBreaks for its name
 	isRefused      bool             // A master has refused to list its indexes.
-	mayLackAliases bool
+	mayLackAliases bool             // This also applies to dictionaries.
 	settings       searchSettings
 }
 
@@ -39,8 +40,9 @@ func newSourceIndexes() *sourceIndexes {
 	return &sourceIndexes{skipped: map[string]error{}}
 }
 
-// addMaster reads the indexes and the search settings of a master, and the aliases among the candidates.
-func (s *sourceIndexes) addMaster(conn *checkConn, candidates []string) error {
+// addMaster reads the indexes and the search settings of a master, and the aliases and dictionaries among the
+// candidates.
+func (s *sourceIndexes) addMaster(conn *checkConn, aliases, dictionaries []string) error {
 	list, err := conn.doOne(request{"FT._LIST"})
 	switch {
 	case isRefusal(err):
@@ -55,7 +57,13 @@ func (s *sourceIndexes) addMaster(conn *checkConn, candidates []string) error {
 			return err
 		}
 	}
-	if err := s.addAliases(conn, candidates); err != nil {
+	if err := s.addAliases(conn, aliases); err != nil {
+		return err
+	}
+	if err := s.addSynonyms(conn); err != nil {
+		return err
+	}
+	if err := s.addDictionaries(conn, dictionaries); err != nil {
 		return err
 	}
 	return s.settings.addMaster(conn.do)
@@ -71,6 +79,9 @@ func (s *sourceIndexes) addIndex(conn *checkConn, names ...string) error {
 		}
 		def, err := parseIndexInfo(name, info[0])
 		if err == nil {
+			if err := findPhonetic(conn, def); err != nil {
+				return err
+			}
 			s.indexes.put(def)
 			continue
 		}
@@ -115,6 +126,9 @@ func (s *sourceIndexes) warnings(local indexSet, settings *config.Store) (warnin
 	if s.mayLackAliases && local.table.Len() > 0 {
 		warnings = append(warnings, aliasesWarning)
 	}
+	if s.indexes.lacksWords {
+		warnings = append(warnings, wordsWarning)
+	}
 	missing, refusesDD := maps.Clone(s.skipped), false
 	for _, def := range local.all() {
 		refusesDD = refusesDD || def.HasSkipInitialScan
@@ -155,6 +169,7 @@ func (s *sourceIndexes) differences(local indexSet) (differences []string) {
 			add(index, fmt.Sprintf("has the alias %.80q only in the cluster", alias))
 		}
 	}
+	differences = append(differences, s.wordDifferences(local)...)
 	slices.Sort(differences)
 	return differences
 }
@@ -173,7 +188,7 @@ func (l *masterLink) refreshIndexes(set *indexSet) (warnings []string, _ error) 
 		return nil, err
 	}
 	source := newSourceIndexes()
-	if err := source.addMaster(conn, nil); err != nil {
+	if err := source.addMaster(conn, nil, nil); err != nil {
 		return nil, err
 	}
 	for _, def := range set.all() {
@@ -183,6 +198,7 @@ func (l *masterLink) refreshIndexes(set *indexSet) (warnings []string, _ error) 
 	}
 	for _, def := range source.indexes.all() {
 		set.update(def)
+		set.addSynonyms(def.Name, source.indexes.synonyms(def.Name).All())
 	}
 	return source.warnings(*set, l.job.Settings), nil
 }

@@ -218,6 +218,10 @@ func (j *job) reportStaged(parts []*stagedData) {
 }
 
 func describeSkippedModule(name string) string {
+	if name == rdb.DictionaryModuleData {
+		return "Dictionaries cannot be read from a file that Redis has written. Create them again with FT.DICTADD, " +
+			"or import from the running server."
+	}
 	if name == rdb.SearchModuleData {
 		return rdb.SearchModuleAdvice
 	}

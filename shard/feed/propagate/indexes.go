@@ -6,21 +6,24 @@ import (
 	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/search/lexicon"
 	"github.com/troupedb/troupe/shard/search/schema"
 )
 
 // A snapshot cannot show whether a downstream server has the search module, and a server without it can still hold all
-// keys. The commands on indexes therefore require nothing, and stay outside of transactions.
+// keys. The commands on indexes therefore require nothing, and stay outside of transactions. Some have the leading
+// underscore with which Redis 8 replicates them, because RediSearch 8.0.2 crashes if a master sends their public names.
 
 // IndexChanges calls emit with the commands that turn the indexes of one table into those of another. They must run in
 // database 0. Like those that the search module replicates, they succeed if the change has already been made.
 func IndexChanges(from, to *keyspace.Definitions, emit func(name string, args ...[]byte)) error {
-	kept := from
+	kept, losesSynonyms := from, lexicon.LosingSynonyms(from, to)
 	if to.Len() == 0 { // This spares a flush from copying the table for each index.
 		kept = nil
 	}
 	for name, encoded := range from.All(keyspace.IndexDefinition) {
-		if next, _ := to.Get(keyspace.IndexDefinition, name); !strings.HasPrefix(next, encoded) { // not even altered
+		next, _ := to.Get(keyspace.IndexDefinition, name)
+		if !strings.HasPrefix(next, encoded) || losesSynonyms[name] { // An altered index has the old one as a prefix.
 			emit("FT._DROPINDEXIFX", []byte(name))
 			kept = definitions.WithoutIndex(kept, name)
 		}
@@ -29,6 +32,8 @@ func IndexChanges(from, to *keyspace.Definitions, emit func(name string, args ..
 		return err
 	}
 	aliasChanges(kept, to, emit)
+	lexicon.SynonymChanges(kept, to, func(name string, args ...[]byte) { emit("_"+name, args...) })
+	lexicon.DictionaryChanges(from, to, emit)
 	return nil
 }
 
@@ -50,7 +55,7 @@ func schemaChanges(from, to *keyspace.Definitions, emit func(name string, args .
 			emit("FT._CREATEIFNX", create...)
 		}
 		for _, args := range alters {
-			emit("FT._ALTERIFNX", args...)
+			emit("_FT._ALTERIFNX", args...)
 		}
 	}
 	return nil
@@ -59,12 +64,12 @@ func schemaChanges(from, to *keyspace.Definitions, emit func(name string, args .
 func aliasChanges(from, to *keyspace.Definitions, emit func(name string, args ...[]byte)) {
 	for alias := range from.All(keyspace.AliasDefinition) {
 		if _, exists := to.Get(keyspace.AliasDefinition, alias); !exists {
-			emit("FT._ALIASDELIFX", []byte(alias))
+			emit("_FT._ALIASDELIFX", []byte(alias))
 		}
 	}
 	for alias, index := range to.All(keyspace.AliasDefinition) {
 		if previous, _ := from.Get(keyspace.AliasDefinition, alias); previous != index {
-			emit("FT.ALIASUPDATE", []byte(alias), []byte(index))
+			emit("_FT.ALIASUPDATE", []byte(alias), []byte(index))
 		}
 	}
 }

@@ -8,6 +8,7 @@ package call
 import (
 	"time"
 
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/document"
 	"github.com/troupedb/troupe/shard/search/index"
@@ -24,6 +25,8 @@ type Env struct {
 	Settings *Settings // nil for the defaults
 	RESP3    bool
 	Host     Host // the exception, which only FT.PROFILE uses
+	// Definitions has the synonyms and dictionaries. Only a Server may rely on it, because a coordinator can have nil.
+	Definitions *keyspace.Definitions
 }
 
 // Host is the node that parses a command.
@@ -70,6 +73,8 @@ type Reader interface {
 	Inspect(f func(*index.Index) error) error
 	// Load runs f under the lock of the document's shard, so f must be short and copy what it needs.
 	Load(hit index.Hit, f func(document.Document) error) error
+	// View returns the entries of the snapshot.
+	View() index.View
 	// Now returns the time for expiry, in Unix milliseconds.
 	Now() int64
 }

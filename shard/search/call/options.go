@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/search/index"
+	"github.com/troupedb/troupe/shard/search/lexicon"
 	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/query"
 	"github.com/troupedb/troupe/shard/search/schema"
@@ -35,6 +36,7 @@ func NewOptions(def *schema.Index, env Env) Options {
 		Options: query.Options{Dialect: s.Dialect}, Timeout: s.Timeout, Settings: s, def: def,
 		Request: index.Request{
 			Scorer: s.Scorer, TanhFactor: s.TanhFactor, MinAffix: s.MinPrefix,
+			Synonyms: lexicon.SynonymsOf(env.Definitions, def.Name),
 		},
 	}
 }

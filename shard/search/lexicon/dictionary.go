@@ -1,6 +1,7 @@
 package lexicon
 
 import (
+	"slices"
 	"unicode/utf8"
 
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -19,6 +20,16 @@ type Dictionary struct{ words relation }
 // DictionaryOf returns the dictionary with the given name.
 func DictionaryOf(table *keyspace.Definitions, name string) Dictionary {
 	return Dictionary{relation{table, dictionaryWords, name}}
+}
+
+// DictionaryNames returns the sorted names of all dictionaries.
+func DictionaryNames(table *keyspace.Definitions) (names []string) {
+	for name := range table.All(keyspace.DictionaryDefinition) {
+		_, _, owner := parseName(name)
+		names = append(names, owner)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Words yields the words in no particular order.

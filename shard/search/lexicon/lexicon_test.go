@@ -118,3 +118,19 @@ func TestSynonymsNeedTheirIndex(t *testing.T) {
 		t.Error("the table is accepted")
 	}
 }
+
+func TestChanges(t *testing.T) {
+	from := example()
+	to, _ := SynonymsOf(SynonymsOf(from, "ii").Drop(), "i").Add(ParseUpdate(split("trees oak yew SkipInitialScan")))
+	to, _, _ = DictionaryOf(to, "i").Delete(split("Oak"))
+	to, _, _ = DictionaryOf(to, "new").Add(split("fir"))
+	got := fmt.Sprint(LosingSynonyms(from, to), DictionaryNames(to))
+	emit := func(name string, args ...[]byte) { got += fmt.Sprintf(" %s%s", name, args) }
+	DictionaryChanges(from, to, emit)
+	SynonymChanges(from, to, emit)
+	const want = "map[ii:true] [i new] FT.DICTDEL[i Oak] FT.DICTADD[new fir] " +
+		"FT.SYNUPDATE[i trees SKIPINITIALSCAN skipinitialscan yew]"
+	if got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

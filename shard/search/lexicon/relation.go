@@ -144,8 +144,10 @@ func (r relation) edit(pairs []pair, change func(map[pair]bool, pair)) (_ *keysp
 		i := bucketOf(p.key)
 		byBucket[i] = append(byBucket[i], p)
 	}
+	var changes []keyspace.Definition
+	size := 0
 	for i, bucket := range r.buckets() {
-		if len(byBucket[i]) == 0 {
+		if len(byBucket[i]) == 0 || size > keyspace.MaxDefinitionBytes {
 			continue
 		}
 		set := setOf(bucket)
@@ -154,20 +156,24 @@ func (r relation) edit(pairs []pair, change func(map[pair]bool, pair)) (_ *keysp
 			change(set, p)
 		}
 		if len(set) != before {
-			r.table, growth = r.withBucket(byte(i), slices.Collect(maps.Keys(set))), growth+len(set)-before
-		}
-		if r.table.Size() > keyspace.MaxDefinitionBytes {
-			return nil, 0, keyspace.ErrDefinitionsTooLarge
+			name, value := r.name(byte(i)), encode(slices.Collect(maps.Keys(set)))
+			changes = append(changes, keyspace.Definition{Kind: r.role.kind(), Name: name, Value: value})
+			growth, size = growth+len(set)-before, size+len(name)+len(value)
 		}
 	}
-	return r.table, growth, nil
+	next := apply(r.table, changes)
+	if next.Size() > keyspace.MaxDefinitionBytes {
+		return nil, 0, keyspace.ErrDefinitionsTooLarge
+	}
+	return next, growth, nil
 }
 
-func (r relation) withBucket(bucket byte, pairs []pair) *keyspace.Definitions {
-	if len(pairs) == 0 {
-		return r.table.Without(r.role.kind(), r.name(bucket))
+// apply is like keyspace.Definitions.Apply, but keeps the generation if there is no change.
+func apply(table *keyspace.Definitions, changes []keyspace.Definition) *keyspace.Definitions {
+	if len(changes) == 0 {
+		return table
 	}
-	return r.table.With(r.role.kind(), r.name(bucket), encode(pairs))
+	return table.Apply(changes)
 }
 
 func setOf(bucket string) map[pair]bool {

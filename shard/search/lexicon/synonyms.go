@@ -70,11 +70,11 @@ func ParseUpdate(args [][]byte) map[string][]string {
 
 // Drop returns the table without the synonyms.
 func (s Synonyms) Drop() *keyspace.Definitions {
-	next := s.table
+	var deletions []keyspace.Definition
 	for name := range s.table.All(keyspace.SynonymDefinition) {
 		if _, _, owner := parseName(name); owner == s.index {
-			next = next.Without(keyspace.SynonymDefinition, name)
+			deletions = append(deletions, keyspace.Definition{Kind: keyspace.SynonymDefinition, Name: name})
 		}
 	}
-	return next
+	return apply(s.table, deletions)
 }

@@ -8,11 +8,13 @@ import (
 	"github.com/troupedb/troupe/cmd/troupe/internal/cli"
 	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/search/lexicon"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // A merge creates the search indexes and aliases that the cluster lacks. It never replaces or drops one, because
-// queries would fail until the index had been built again.
+// queries would fail until the index had been built again. It adds the words of all dictionaries, but synonyms only to
+// the indexes that it creates, because they could not be removed again.
 
 // readIndexes decodes the file's indexes, if they are selected.
 func (m *mergeRun) readIndexes() (err error) {
@@ -27,6 +29,10 @@ func (m *mergeRun) readIndexes() (err error) {
 }
 
 func (m *mergeRun) createIndexes() error {
+	if !m.selection.HasIndexes() {
+		return nil
+	}
+	words := m.file.Definitions
 	for _, def := range m.indexes {
 		if err := m.selectDB(0); err != nil {
 			return err
@@ -41,9 +47,25 @@ func (m *mergeRun) createIndexes() error {
 			m.printf("Created the search index %.80q.", def.Name)
 		case !strings.HasSuffix(err.Error(), "already exists"):
 			return fmt.Errorf("cannot create the search index %.80q: %w", def.Name, err)
+		default:
+			words = lexicon.SynonymsOf(words, def.Name).Drop()
 		}
 	}
+	if err := m.addWords(words); err != nil {
+		return fmt.Errorf("cannot add synonyms and dictionaries: %w", err)
+	}
 	return m.createAliases()
+}
+
+func (m *mergeRun) addWords(table *keyspace.Definitions) (err error) {
+	emit := func(name string, args ...[]byte) {
+		if err == nil {
+			err = m.define(name, args)
+		}
+	}
+	lexicon.SynonymChanges(nil, table, emit)
+	lexicon.DictionaryChanges(nil, table, emit)
+	return err
 }
 
 func (m *mergeRun) define(name string, args [][]byte) error {
@@ -56,9 +78,6 @@ func (m *mergeRun) define(name string, args [][]byte) error {
 }
 
 func (m *mergeRun) createAliases() error {
-	if !m.selection.HasIndexes() {
-		return nil
-	}
 	for alias, index := range m.file.Definitions.All(keyspace.AliasDefinition) {
 		_, err := m.node.Call("FT.ALIASADD", alias, index)
 		switch {

@@ -185,6 +185,7 @@ type reader struct {
 	*part
 }
 
+func (r reader) View() index.View                         { return r.view }
 func (r reader) Now() int64                               { return r.view.Now }
 func (r reader) Inspect(f func(*index.Index) error) error { return f(r.index) }
 
