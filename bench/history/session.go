@@ -34,6 +34,7 @@ type session struct {
 	workload      Workload // the workload of the current turn
 	values        int      // the number of unique values generated so far
 	refused       bool     // a command of the current turn got an error that means "not executed"
+	ownIndex      ownIndex
 	ops           []*Op
 	subscriptions []*Subscription
 

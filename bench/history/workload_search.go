@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// The workload Search has one index, whose hashes are of three kinds. A query that contradicts one of these rules has
+// The workload Search has an index whose hashes are of three kinds. A query that contradicts one of these rules has
 // an invalid reply:
 //
 //   - Each account exists under exactly one key. Its indexed "balance" equals its "copy", which is not indexed. The
@@ -47,10 +47,16 @@ func (s *session) accountKey(account, alternative int) string {
 
 func (s *session) claimCounter() string { return s.key("claims", 0) }
 
+func (s *session) createIndex(name string) request {
+	return plain(client.Simple, "FT.CREATE", name, "PREFIX", "1", s.searchIndex(),
+		"SCHEMA", "kind", "TAG", "balance", "NUMERIC", "SORTABLE", "version", "TAG", "SORTABLE")
+}
+
 func createSearchIndex(s *session) request {
-	parts := []request{plain(client.Simple, "FT.CREATE", s.searchIndex(), "PREFIX", "1", s.searchIndex(),
-		"SCHEMA", "kind", "TAG", "balance", "NUMERIC", "SORTABLE", "version", "TAG", "SORTABLE",
-	).orFailsWith("already exists")}
+	parts := []request{
+		s.createIndex(s.searchIndex()).orFailsWith("already exists"),
+		plain(client.Simple, "FT.ALIASUPDATE", s.searchAlias(), s.searchIndex()),
+	}
 	for i := range searchAccounts {
 		parts = append(parts, plain(client.Int, "HSET", s.accountKey(i, 0),
 			"kind", "account", "id", strconv.Itoa(i), "balance", "0", "copy", "0", "reserve", "0"))
@@ -60,7 +66,7 @@ func createSearchIndex(s *session) request {
 
 func searchTurn(_ context.Context, s *session) {
 	index, group := s.searchIndex(), s.rand.IntN(searchGroups)
-	switch s.rand.IntN(16) {
+	switch s.rand.IntN(20) {
 	case 0, 1, 2:
 		s.do(s.atomically(s.transferFields("balance", "copy")...))
 	case 3:
@@ -80,6 +86,8 @@ func searchTurn(_ context.Context, s *session) {
 		s.do(s.sometimesNested(s.searchGroup(group)))
 	case 11:
 		s.do(s.sometimesNested(pick(s, []request{searchCreditors(index), searchClaims(index)})))
+	case 12, 13, 14, 15:
+		aliasTurn(s)
 	default:
 		s.do(s.sometimesNested(pick(s, []request{listAccounts(index), sumAccounts(index)})))
 	}
@@ -90,7 +98,7 @@ func auditSearch(s *session) []request {
 	for group := range searchGroups {
 		reads = append(reads, s.searchGroup(group))
 	}
-	return reads
+	return append(reads, s.readAlias(), listAccounts(s.searchAlias()))
 }
 
 // transferFields returns the commands that move one amount between two accounts in each of the fields.
