@@ -23,7 +23,7 @@ var boundaryNumbers = []string{
 // requests, or block by design.
 var skippedCommands = map[string]bool{
 	"shutdown": true, "quit": true, "debug": true, "monitor": true, "auth": true, "multi": true, "hello": true,
-	"reset":        true,
+	"reset": true, "troupe|stop": true,
 	"client|reply": true, "client|kill": true, "client|pause": true, "config|set": true, "script|kill": true,
 	"subscribe": true, "psubscribe": true, "ssubscribe": true, "wait": true, "sync": true, "psync": true,
 }
