@@ -166,14 +166,10 @@ func TestGoRedisModules(t *testing.T) {
 const goRedisSearchSpecs = `^go-redis (RediSearch|FT.HYBRID|Go-Redis Advanced)`
 
 // goRedisSearchExceptions matches the specs that fail with Troupe. MODULE_SUITES.md gives the reasons.
-var goRedisSearchExceptions = regexp.MustCompile(
-	`FTAlias|manage aliases|FTAlter|FTConfig|deprecated config|Dict|Explain|TagVals` +
-		`|[Gg]eo[Ss]hape|phonetic|FTSpellCheck|should spellcheck|Syn(Dump|Update)` +
-		`|dialect 4|search (empty|missing) fields|SearchBuilder with advanced|a timeout occurs` +
-		`|SkipInitialScan|special float scores`)
+var goRedisSearchExceptions = regexp.MustCompile(`SkipInitialScan|should FTSyn(Update|Dump)$|special float scores`)
 
 func TestGoRedisSearch(t *testing.T) {
-	const minPassing = 142
+	const minPassing = 171
 	run := goRedisSuite(t, goRedisSearchSpecs)
 	for name, port := range map[string]string{
 		"one node": portOf(target.Start(t, target.Options{}).Addr), "three nodes": startCluster(t),
