@@ -108,7 +108,7 @@ func TestDryRunKeepsUsersAndSettings(t *testing.T) {
 func TestRestoreIndexes(t *testing.T) {
 	source, dir := newArchivingNode(t)
 	source.do("FT.CREATE idx SCHEMA n NUMERIC", "FT.CREATE both SCHEMA n NUMERIC", "HSET a n 1", "HSET b n 2")
-	source.do("FT.SYNUPDATE idx trees oak", "FT.DICTADD d elm")
+	source.do("FT.SYNUPDATE idx trees oak", "FT.DICTADD d elm", "FT.ALIASADD alias idx")
 	at, file := source.awaitPoint(dir), filepath.Join(t.TempDir(), "dump.rdb")
 	expectText(t, "Saved 2 keys", "restore", dir, "--at", at, "--to", file)
 	target := newTestNode(t, 3, nil)
@@ -125,7 +125,7 @@ func TestRestoreIndexes(t *testing.T) {
 			target.restore(" in ", append(args, "--yes")...)
 			target.expect(tc.want, "FT._LIST")
 			if strings.Contains(tc.want, "idx") {
-				target.expect("trees", "EVAL", "return redis.call('FT.SYNDUMP', 'idx')[2]", "0")
+				target.expect("trees", "EVAL", "return redis.call('FT.SYNDUMP', 'alias')[2]", "0")
 				target.expect("elm", "FT.DICTDUMP", "d")
 			}
 			for name := range strings.FieldsSeq(tc.want) {

@@ -81,3 +81,20 @@ func TestIndexesStopGrowingOnFullNode(t *testing.T) {
 	}
 	f.expect(f.begin("hash"))
 }
+
+func TestPolygonsLeaveTheEventLoopEarly(t *testing.T) {
+	f := newFixture(t)
+	ks := f.Engine.KS
+	var k keyspace.Key
+	ks.Key(&k, 0, []byte("doc:1"))
+	isInline := func(bytes int) bool { return ks.IndexSource.KeyWork(&k, bytes) <= engine.InlineElements }
+	if !isInline(5000) {
+		t.Error("a small document without shapes leaves the event loop")
+	}
+	def, _ := schema.Parse(bytes.Fields([]byte("shapes SCHEMA s GEOSHAPE")))
+	next := ks.Definitions().With(keyspace.IndexDefinition, def.Name, def.Encode())
+	f.DoArgs("~patchdefinitions", string(ks.Definitions().Diff(next)))
+	if !isInline(500) || isInline(5000) {
+		t.Errorf("inline with 500 bytes: %v; with 5,000: %v", isInline(500), isInline(5000))
+	}
+}

@@ -3,6 +3,7 @@ package search
 import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/search/shape"
 	"github.com/troupedb/troupe/shard/types/json"
 )
 
@@ -12,15 +13,17 @@ const (
 	bytesPerElement     = 32
 	// Each operand of a filter can read the whole document, so a long filter counts as several indexes.
 	filterBytesPerIndex = 128
+	// Validating a polygon can compare all pairs of its edges, each of which counts as an element.
+	bytesPerEdge = 16
 )
 
 // KeyWork implements keyspace.IndexSource.
 func (s *source) KeyWork(k *keyspace.Key, addedBytes int) int {
-	indexes, fields := 0, 0
+	indexes, fields, shapes := 0, 0, 0
 	for _, p := range s.parts {
 		if k.DB == 0 && p.index.def.Covers(k.Name) {
 			indexes += 1 + len(p.index.def.Filter.Text)/filterBytesPerIndex
-			fields += len(p.index.def.Fields)
+			fields, shapes = fields+len(p.index.def.Fields), shapes+p.index.shapeFields
 		}
 	}
 	if indexes == 0 {
@@ -33,7 +36,8 @@ func (s *source) KeyWork(k *keyspace.Key, addedBytes int) int {
 	default:
 		return 0
 	}
-	return fields + indexes*(elementsPerDocument+addedBytes/bytesPerElement)
+	edges := min(addedBytes/bytesPerEdge, shape.MaxVertices)
+	return fields + indexes*(elementsPerDocument+addedBytes/bytesPerElement) + shapes*edges*edges
 }
 
 // CommitWork implements keyspace.IndexSource. It stops counting once the work is too much for an event loop.

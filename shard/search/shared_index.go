@@ -25,11 +25,12 @@ const (
 
 // sharedIndex lets the sources of a node change an index while searches read it at earlier versions.
 type sharedIndex struct {
-	node    *Node
-	def     *schema.Index
-	encoded string
-	users   int          // the number of parts, guarded by Node.mu
-	queries atomic.Int64 // see call.Info.Queries
+	node        *Node
+	def         *schema.Index
+	encoded     string
+	shapeFields int
+	users       int          // the number of parts, guarded by Node.mu
+	queries     atomic.Int64 // see call.Info.Queries
 	// needsUpkeep is set if the indexer may have something to do.
 	needsUpkeep atomic.Bool
 	queue       updateQueue
@@ -50,7 +51,13 @@ type sharedIndex struct {
 }
 
 func newSharedIndex(n *Node, def *schema.Index, encoded string) *sharedIndex {
-	return &sharedIndex{node: n, def: def, encoded: encoded, entries: index.New(def)}
+	x := &sharedIndex{node: n, def: def, encoded: encoded, entries: index.New(def)}
+	for i := range def.Fields {
+		if def.Fields[i].Type == schema.Shape {
+			x.shapeFields++
+		}
+	}
+	return x
 }
 
 // entrySet is a set of entries and the sum of their lengths.
