@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -250,4 +251,18 @@ func TestDownstreamIndexes(t *testing.T) {
 			mustDoAt(t, follower, "REPLICAOF", "NO", "ONE")
 		})
 	}
+}
+
+// TestImportRefusesALoop prepares the way back too early. Another full sync would replace the indexes on both sides
+// with those that the source has right after loading the cluster's snapshot, which are none.
+func TestImportRefusesALoop(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	server, node := target.StartRedis8(t, immediateSync...).Addr, target.Start(t, target.Options{}).Addr
+	runLines(t, server, "SET key value")
+	troupeImport(t, node, 0, "", "redis://"+server, "--yes")
+	host, port, _ := net.SplitHostPort(node)
+	mustDoAt(t, server, "REPLICAOF", host, port)
+	awaitReply(t, node, "would form a loop", "TROUPE", "IMPORT", "STATUS")
+	expectReply(t, node, "value", "GET", "key")
 }

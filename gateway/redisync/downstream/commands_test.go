@@ -56,7 +56,7 @@ func TestFullOrPartialSync(t *testing.T) {
 		{"within the backlog", s.id, 3, false, true},
 		{"before the backlog", s.id, 1, false, false},
 		{"beyond the backlog", s.id, 5, false, false},
-		{"unknown ID", newID(), 3, false, false},
+		{"unknown ID", strings.Repeat("f", 40), 3, false, false},
 		{"snapshot only", s.id, 3, true, false},
 	} {
 		client := &session.Session{ID: 2}

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/zeebo/xxh3"
 )
 
 // Exporter serves the downstream Redis servers that are connected to this node.
@@ -113,7 +114,13 @@ func (x *Exporter) RequestAcks() (count func() int) {
 	}
 }
 
-// newID returns 40 random hexadecimal digits.
-func newID() string {
-	return fmt.Sprintf("%016x%016x%08x", rand.Uint64(), rand.Uint64(), rand.Uint32())
+// IDPrefix returns the start of each replication ID that a cluster gives out. A downstream server reports that ID as
+// its own until it stops following, so an import can recognize it.
+func IDPrefix(srv *session.Server) string {
+	return fmt.Sprintf("%016x", xxh3.HashString(srv.Topology.Load().ClusterID))
+}
+
+// newID returns a replication ID, which has 40 hexadecimal digits.
+func newID(srv *session.Server) string {
+	return fmt.Sprintf("%s%016x%08x", IDPrefix(srv), rand.Uint64(), rand.Uint32())
 }

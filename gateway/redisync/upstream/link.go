@@ -8,10 +8,12 @@ import (
 	"io"
 	"math"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream/phases"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -65,6 +67,10 @@ func (l *masterLink) receive() (err error) {
 		return err
 	}
 	l.server = s
+	if strings.HasPrefix(pos.id, downstream.IDPrefix(l.job.Server)) {
+		return fatalError{fmt.Errorf("%s follows this cluster, so the import would form a loop; run REPLICAOF NO ONE "+
+			"there to import from it, or stop the import to keep the cluster's data", l.addr)}
+	}
 	l.id.Store(pos.id)
 	l.offset.Store(pos.offset)
 	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) {
