@@ -23,9 +23,11 @@ func TestLargeSearchCallsLeaveTheEventLoop(t *testing.T) {
 	f := newFixture(t, 2)
 	call := func(line string) *saga.Call { return f.call(strings.Fields(line)) }
 	f.submit(call("FT.CREATE i SCHEMA t TEXT c TAG"))
-	f.runSingleKey("HSET", "doc", "t", repeat(60_000, "w%d,"), "c", repeat(30_000, "%d,"))
+	for _, key := range strings.Fields(repeat(10, "doc%d ")) {
+		f.runSingleKey("HSET", key, "t", repeat(10_000, "w%d,"), "c", repeat(5000, key+"-%d,"))
+	}
 	for _, line := range []string{
-		"FT.TAGVALS i c", "FT.SEARCH i w1 RETURN 1 t SUMMARIZE HIGHLIGHT TIMEOUT 0",
+		"FT.TAGVALS i c", "FT.SEARCH i w9999 RETURN 1 t SUMMARIZE HIGHLIGHT TIMEOUT 0",
 		"FT.EXPLAIN i " + repeat(3000, "averylongword%d|") + "last",
 		"FT.DICTADD d" + repeat(20_000, " word%d"), "FT.DICTDUMP d", "FT.DICTDEL d word1",
 		"FT.SYNUPDATE i group" + repeat(5000, " word%d"), "FT.SYNDUMP i",
@@ -34,8 +36,9 @@ func TestLargeSearchCallsLeaveTheEventLoop(t *testing.T) {
 		for !f.runner.Inline(call("FT.INFO i")) { // A shard may still be finishing a message.
 			runtime.Gosched()
 		}
-		if f.runner.Inline(call(line)) {
-			t.Errorf("%.40s ran inline", line)
+		first := call(line)
+		if f.runner.Inline(first) {
+			t.Errorf("%.40s ran inline, and replied %.100q", line, first.Out.Buf)
 		} else if got := f.submit(call(line)); strings.HasPrefix(got, "-") {
 			t.Errorf("%.40s: got %.200s", line, got)
 		}

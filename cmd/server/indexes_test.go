@@ -163,3 +163,14 @@ func TestShardsWithDifferentDefinitions(t *testing.T) {
 	c.Expect("FT.CREATE idx SCHEMA n NUMERIC", "+OK")
 	c.Expect(count, "["+c.Do("DBSIZE")+"]")
 }
+
+func TestSearchSettingsAreAdministrative(t *testing.T) {
+	t.Parallel()
+	node := servertest.Start(t)
+	for _, category := range []string{"admin", "dangerous"} {
+		c := servertest.Dial(t, node)
+		c.Expect("ACL SETUSER "+category+" on nopass +@all -@"+category, "+OK")
+		c.Expect("AUTH "+category+" any", "+OK")
+		c.Match("FT.CONFIG SET MAXSEARCHRESULTS 0", "^-NOPERM")
+	}
+}

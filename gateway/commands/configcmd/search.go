@@ -18,7 +18,7 @@ var searchConfigSpec = command.Spec{
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Admin | command.Module | command.NoScript,
-	ACL:        command.CatSearch,
+	ACL:        command.CatAdmin | command.CatDangerous | command.CatSearch,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "action", Type: command.ArgOneOf, Args: []command.Arg{

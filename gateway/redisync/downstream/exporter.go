@@ -1,7 +1,9 @@
 package downstream
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -12,7 +14,6 @@ import (
 	"github.com/troupedb/troupe/gateway/backup/snapshot"
 	"github.com/troupedb/troupe/gateway/node/config"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/zeebo/xxh3"
 )
 
 // Exporter serves the downstream Redis servers that are connected to this node.
@@ -117,7 +118,7 @@ func (x *Exporter) RequestAcks() (count func() int) {
 // IDPrefix returns the start of each replication ID that a cluster gives out. A downstream server reports that ID as
 // its own until it stops following, so an import can recognize it.
 func IDPrefix(srv *session.Server) string {
-	return fmt.Sprintf("%016x", xxh3.HashString(srv.Topology.Load().ClusterID))
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(cmp.Or(srv.Topology.Load().ClusterID, srv.RunID))))
 }
 
 // newID returns a replication ID, which has 40 hexadecimal digits.

@@ -22,18 +22,19 @@ const (
 		"has no command that lists them. Add them with FT.ALIASUPDATE and FT.DICTADD after the switch."
 	hiddenOptionsWarning = "The source does not report some options of its search indexes, such as SKIPINITIALSCAN " +
 		"or the PHONETIC of some NOSTEM fields. " +
-		"An imported index can therefore have more documents, and FT.DROPINDEX refuses DD " +
+		"An imported index can therefore have other documents, and FT.DROPINDEX refuses DD " +
 		"for it. To allow DD, drop the index after the switch and create it again. The cluster has lower limits " +
 		"on the size of a document, so compare hash_indexing_failures in FT.INFO before the switch."
 )
 
 // sourceIndexes is what masters have reported about their search indexes.
 type sourceIndexes struct {
-	indexes        indexSet
-	skipped        map[string]error // why an index cannot be imported, by the result of escapeLineBreaks for its name
-	isRefused      bool             // A master has refused to list its indexes.
-	mayLackAliases bool             // This also applies to dictionaries.
-	settings       searchSettings
+	indexes         indexSet
+	skipped         map[string]error // why an index cannot be imported, by the result of escapeLineBreaks for its name
+	isRefused       bool             // A master has refused to list its indexes.
+	mayLackAliases  bool             // This also applies to dictionaries.
+	mayLackPhonetic bool
+	settings        searchSettings
 }
 
 func newSourceIndexes() *sourceIndexes {
@@ -79,7 +80,7 @@ func (s *sourceIndexes) addIndex(conn *checkConn, names ...string) error {
 		}
 		def, err := parseIndexInfo(name, info[0])
 		if err == nil {
-			if err := findPhonetic(conn, def); err != nil {
+			if err := s.findPhonetic(conn, def); err != nil {
 				return err
 			}
 			s.indexes.put(def)
@@ -122,6 +123,9 @@ func (s *sourceIndexes) warnings(local indexSet, settings *config.Store) (warnin
 	}
 	if local.table.Len()+len(s.skipped) > 0 {
 		warnings = append(warnings, s.settings.warnings(settings)...)
+	}
+	if s.mayLackPhonetic {
+		warnings = append(warnings, phoneticWarning)
 	}
 	if s.mayLackAliases && local.table.Len() > 0 {
 		warnings = append(warnings, aliasesWarning)

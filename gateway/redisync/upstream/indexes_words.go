@@ -20,6 +20,8 @@ import (
 const wordsWarning = "Some synonyms or dictionaries are incomplete, because they exceed the limit of 1 MiB for all " +
 	"search definitions, or because the source refuses to dump them. Compare FT.SYNDUMP and FT.DICTDUMP on both sides."
 
+const phoneticWarning = "The option PHONETIC of search indexes is not imported, because the source refuses FT.EXPLAIN."
+
 // useWords takes the outcome of a change to synonyms or dictionaries.
 func (set *indexSet) useWords(next *keyspace.Definitions, err error) {
 	if err != nil {
@@ -93,7 +95,7 @@ func (s *sourceIndexes) dumpEach(conn *checkConn, cmd string, names []string, us
 	return conn.pipeline(requests, func(i int, dump client.Value) error {
 		if len(dump.Elems) > 0 {
 			use(names[i], dump)
-		} else if isUnknownCommand(dump) || bytes.HasPrefix(dump.Text, []byte("NOPERM")) {
+		} else if isDenial(dump) {
 			s.indexes.lacksWords = true
 		}
 		return nil
@@ -133,11 +135,7 @@ var punctuation = regexp.MustCompile(`[[:punct:][:space:]]`)
 // findPhonetic sets the option PHONETIC, which FT.INFO omits, for each field in which the source expands a word to its
 // sound. The module expands nothing in NOSTEM fields alone, so the query for such a field also names one with neither
 // option. The language of the option is unknown, but has no effect.
-func findPhonetic(conn *checkConn, def *schema.Index) error {
-	hasAny, err := expandsToSound(conn, def, "")
-	if !hasAny {
-		return err
-	}
+func (s *sourceIndexes) findPhonetic(conn *checkConn, def *schema.Index) error {
 	orPlainField := ""
 	for _, noStem := range []bool{false, true} {
 		for i, f := range def.Fields {
@@ -145,7 +143,7 @@ func findPhonetic(conn *checkConn, def *schema.Index) error {
 				continue
 			}
 			name := punctuation.ReplaceAllString(f.Name, `\$0`)
-			isPhonetic, err := expandsToSound(conn, def, "@"+name+orPlainField+":")
+			isPhonetic, err := s.expandsToSound(conn, def, "@"+name+orPlainField+":")
 			switch {
 			case err != nil:
 				return err
@@ -159,7 +157,14 @@ func findPhonetic(conn *checkConn, def *schema.Index) error {
 	return nil
 }
 
-func expandsToSound(conn *checkConn, def *schema.Index, fields string) (bool, error) {
-	plan, err := conn.do(request{"FT.EXPLAIN", def.Name, fields + "phonetic"})
-	return err == nil && bytes.Contains(plan[0].Text, []byte("<FNTK")), err
+// expandsToSound asks for the expansion explicitly. The module would otherwise decide by another field's option if the
+// schema has fields of other types.
+func (s *sourceIndexes) expandsToSound(conn *checkConn, def *schema.Index, fields string) (bool, error) {
+	plan, err := conn.do(request{"FT.EXPLAIN", def.Name, fields + "(phonetic=>{$phonetic:true})"})
+	s.mayLackPhonetic = s.mayLackPhonetic || isDenial(plan[0])
+	return bytes.Contains(plan[0].Text, []byte("<FNTK")), err
+}
+
+func isDenial(v client.Value) bool {
+	return isUnknownCommand(v) || bytes.HasPrefix(v.Text, []byte("NOPERM"))
 }

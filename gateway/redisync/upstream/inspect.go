@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -143,7 +144,7 @@ func (si *sourceInfo) add(addr string, info map[string]string, table *command.Ta
 		var n int64
 		if used, ok := strings.CutPrefix(name, "cmdstat_"); ok {
 			used, _, _ = strings.Cut(used, "|")
-			isInternal := strings.HasPrefix(strings.ToUpper(used), "_FT.") // The search module calls these itself.
+			isInternal := internalSearchCommand.MatchString(used)
 			if !isInternal && table.Lookup([]byte(used)) == nil {
 				si.UnsupportedCommands = append(si.UnsupportedCommands, strings.ToUpper(used))
 			}
@@ -204,3 +205,6 @@ func nodeAddress(column string) string {
 	}
 	return ""
 }
+
+// internalSearchCommand matches the commands that only the search module or a master sends.
+var internalSearchCommand = regexp.MustCompile(`(?i)^(_FT\.|FT\._)`)

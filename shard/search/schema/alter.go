@@ -29,8 +29,26 @@ func (x *Index) Alter(args [][]byte) (*Index, error) {
 	if err != nil {
 		return nil, err
 	}
+	if altered.isWide() && !x.isWide() { // A downstream server would reject the command.
+		return nil, errNotWide
+	}
 	altered.ID = x.ID
 	return altered, nil
+}
+
+// narrowTextFields is the number of Text fields for which RediSearch has room unless an index is wide.
+const narrowTextFields = 32
+
+const errNotWide reply.Error = "Cannot add more fields. Declare index with wide fields to allow adding unlimited fields"
+
+func (x *Index) isWide() bool {
+	indexed := 0
+	for i := range x.Fields {
+		if x.Fields[i].Type == Text && !x.Fields[i].NoIndex {
+			indexed++
+		}
+	}
+	return x.HasMaxTextFields || x.NoFields || indexed > narrowTextFields
 }
 
 // Extends reports whether x equals base, apart from its ID and any further fields.

@@ -40,7 +40,7 @@ type Index struct {
 	StopWords []string
 
 	NoOffsets, NoHighlight, NoFields, NoFrequencies bool
-	// HasMaxTextFields only affects FT.INFO.
+	// HasMaxTextFields lets Alter exceed narrowTextFields.
 	HasMaxTextFields bool
 	// HasSkipInitialScan only makes FT.DROPINDEX refuse DD. The older keys are indexed anyway, because a replica could
 	// not reproduce an index without them.
