@@ -27,6 +27,7 @@ const searchIndexes = "FT.CREATE plain SCHEMA t TEXT|FT.CREATE dropped SCHEMA n 
 	"v VECTOR HNSW 10 TYPE FLOAT16 DIM 2 DISTANCE_METRIC IP M 8 EF_CONSTRUCTION 50 INDEXMISSING|" +
 	"FT.ALIASADD kept options|FT.ALIASADD moved dropped|FT.ALIASADD removed options|FT.ALIASADD orphan plain|" +
 	"FT.CREATE altered SCHEMA t TEXT|FT.ALTER altered SCHEMA ADD weight NUMERIC|" +
+	"FT.CREATE names SCHEMA q TEXT NOSTEM PHONETIC dm:en|" +
 	"FT.CREATE sounds SCHEMA c TAG q TEXT NOSTEM PHONETIC dm:fr t TEXT " +
 	"r AS a-b TEXT PHONETIC dm:en u TEXT NOSTEM|" +
 	"FT.SYNUPDATE sounds greetings hello Hi|FT.SYNUPDATE plain lost x y|FT.DICTADD slang Hiya yo|FT.DICTADD gone x|" +

@@ -20,8 +20,7 @@ const (
 	refusedListWarning = "Search indexes are not imported, because the source refuses FT._LIST."
 	aliasesWarning     = "Aliases of search indexes may be missing, and so may dictionaries, because the source " +
 		"has no command that lists them. Add them with FT.ALIASUPDATE and FT.DICTADD after the switch."
-	hiddenOptionsWarning = "The source does not report some options of its search indexes, such as SKIPINITIALSCAN " +
-		"or the PHONETIC of some NOSTEM fields. " +
+	hiddenOptionsWarning = "The source does not report some options of its search indexes, such as SKIPINITIALSCAN. " +
 		"An imported index can therefore have other documents, and FT.DROPINDEX refuses DD " +
 		"for it. To allow DD, drop the index after the switch and create it again. The cluster has lower limits " +
 		"on the size of a document, so compare hash_indexing_failures in FT.INFO before the switch."
@@ -29,12 +28,12 @@ const (
 
 // sourceIndexes is what masters have reported about their search indexes.
 type sourceIndexes struct {
-	indexes         indexSet
-	skipped         map[string]error // why an index cannot be imported, by the result of escapeLineBreaks for its name
-	isRefused       bool             // A master has refused to list its indexes.
-	mayLackAliases  bool             // This also applies to dictionaries.
-	mayLackPhonetic bool
-	settings        searchSettings
+	indexes        indexSet
+	skipped        map[string]error // why an index cannot be imported, by the result of escapeLineBreaks for its name
+	isRefused      bool             // A master has refused to list its indexes.
+	mayLackAliases bool             // This also applies to dictionaries.
+	notes          []string         // further warnings
+	settings       searchSettings
 }
 
 func newSourceIndexes() *sourceIndexes {
@@ -124,9 +123,7 @@ func (s *sourceIndexes) warnings(local indexSet, settings *config.Store) (warnin
 	if local.table.Len()+len(s.skipped) > 0 {
 		warnings = append(warnings, s.settings.warnings(settings)...)
 	}
-	if s.mayLackPhonetic {
-		warnings = append(warnings, phoneticWarning)
-	}
+	warnings = append(warnings, s.notes...)
 	if s.mayLackAliases && local.table.Len() > 0 {
 		warnings = append(warnings, aliasesWarning)
 	}

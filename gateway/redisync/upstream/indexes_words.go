@@ -47,9 +47,10 @@ func (set *indexSet) addSynonyms(index string, groups map[string][]string) bool 
 	return set.has(index)
 }
 
-func (set *indexSet) addWords(dictionary string, words [][]byte) {
+func (set *indexSet) addWords(dictionary string, words [][]byte) (fit bool) {
 	next, _, err := set.dictionary(dictionary).Add(words)
 	set.useWords(next, err)
+	return err == nil
 }
 
 func (set *indexSet) deleteWords(dictionary string, words [][]byte) {
@@ -81,7 +82,10 @@ func (s *sourceIndexes) addDictionaries(conn *checkConn, candidates []string) er
 		for _, word := range dump.Elems {
 			words = append(words, word.Text)
 		}
-		s.indexes.addWords(name, words)
+		fit := s.indexes.addWords(name, words)
+		if !fit {
+			s.notes = append(s.notes, fmt.Sprintf("The dictionary %.80q is too large, and is not imported.", name))
+		}
 	})
 }
 
@@ -133,35 +137,65 @@ func comparableWords(d lexicon.Dictionary) []string {
 var punctuation = regexp.MustCompile(`[[:punct:][:space:]]`)
 
 // findPhonetic sets the option PHONETIC, which FT.INFO omits, for each field in which the source expands a word to its
-// sound. The module expands nothing in NOSTEM fields alone, so the query for such a field also names one with neither
-// option. The language of the option is unknown, but has no effect.
+// sound. The language of the option is unknown, but has no effect.
 func (s *sourceIndexes) findPhonetic(conn *checkConn, def *schema.Index) error {
-	orPlainField := ""
-	for _, noStem := range []bool{false, true} {
-		for i, f := range def.Fields {
-			if f.Type != schema.Text || f.NoIndex || f.NoStem != noStem {
-				continue
-			}
-			name := punctuation.ReplaceAllString(f.Name, `\$0`)
-			isPhonetic, err := s.expandsToSound(conn, def, "@"+name+orPlainField+":")
-			switch {
-			case err != nil:
-				return err
-			case isPhonetic:
-				def.Fields[i].Phonetic = "dm:en"
-			case !f.NoStem:
-				orPlainField = "|" + name
-			}
+	hasAny, err := s.expandsToSound(conn, def, "")
+	if !hasAny {
+		return err
+	}
+	stemmed, unstemmed := textFields(def, false), textFields(def, true)
+	plain, err := s.markPhonetic(conn, def, stemmed, "")
+	switch { // The module expands nothing in NOSTEM fields alone.
+	case err != nil || len(unstemmed) == 0:
+	case plain != "":
+		_, err = s.markPhonetic(conn, def, unstemmed, "|"+plain)
+	case len(stemmed)+len(unstemmed) == 1:
+		unstemmed[0].Phonetic = assumedPhonetic
+	default:
+		s.notes = append(s.notes, fmt.Sprintf("The NOSTEM fields of the search index %.80q may lack PHONETIC, "+
+			"because the source does not show which of them have it.", def.Name))
+	}
+	return err
+}
+
+const assumedPhonetic = "dm:en"
+
+func textFields(def *schema.Index, noStem bool) (fields []*schema.Field) {
+	for i := range def.Fields {
+		if f := &def.Fields[i]; f.Type == schema.Text && !f.NoIndex && f.NoStem == noStem {
+			fields = append(fields, f)
 		}
 	}
-	return nil
+	return fields
+}
+
+// markPhonetic tests each field, with orOther after its name. It returns the escaped name of one that is not phonetic,
+// or "" if all are.
+func (s *sourceIndexes) markPhonetic(
+	conn *checkConn, def *schema.Index, fields []*schema.Field, orOther string,
+) (plain string, _ error) {
+	for _, f := range fields {
+		name := punctuation.ReplaceAllString(f.Name, `\$0`)
+		isPhonetic, err := s.expandsToSound(conn, def, "@"+name+orOther+":")
+		switch {
+		case err != nil:
+			return "", err
+		case isPhonetic:
+			f.Phonetic = assumedPhonetic
+		default:
+			plain = name
+		}
+	}
+	return plain, nil
 }
 
 // expandsToSound asks for the expansion explicitly. The module would otherwise decide by another field's option if the
 // schema has fields of other types.
 func (s *sourceIndexes) expandsToSound(conn *checkConn, def *schema.Index, fields string) (bool, error) {
 	plan, err := conn.do(request{"FT.EXPLAIN", def.Name, fields + "(phonetic=>{$phonetic:true})"})
-	s.mayLackPhonetic = s.mayLackPhonetic || isDenial(plan[0])
+	if isDenial(plan[0]) {
+		s.notes = append(s.notes, phoneticWarning)
+	}
 	return bytes.Contains(plan[0].Text, []byte("<FNTK")), err
 }
 

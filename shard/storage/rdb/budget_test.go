@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -158,5 +160,20 @@ func TestModuleAuxDataIsSkippedAndReported(t *testing.T) {
 	sum, err := readFile("REDIS0004"+module+"\x00\x01k\x01v"+module+"\xff", 0)
 	if err != nil || sum.Keys != 1 || !slices.Equal(sum.SkippedModules, []string{"vectorset"}) {
 		t.Errorf("got %+v, %v", sum, err)
+	}
+}
+
+func TestWordsDoNotCrowdOutTheNamesOfDictionaries(t *testing.T) {
+	file := []byte("REDIS0004\xf7\x81\xb1\xc7\x6d\xca\x97\xb4\xd0\x01\x02\x02" + "\x05\x06first\x00\x02\x00")
+	for i := range 100_001 {
+		file = fmt.Appendf(file, "\x05\x07%06d\x00\x04abcdefgh", i)
+	}
+	sum, err := readFile(string(file)+"\x05\x05last\x00\x00\xff", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := slices.Sorted(maps.Keys(sum.ModuleStrings["scdtype00"].Set))
+	if !slices.Equal(names, []string{"first", "last"}) {
+		t.Errorf("got %d names", len(names))
 	}
 }

@@ -14,8 +14,14 @@ func (r *reader) skipModuleData() {
 	if !slices.Contains(r.SkippedModules, name) && len(r.SkippedModules) < maxProperties {
 		r.SkippedModules = append(r.SkippedModules, name)
 	}
+	var text []byte // the previous item, if that is a string that could be a name
 	for r.Err() == nil {
-		switch tag := r.Length(); tag {
+		tag := r.Length()
+		if len(text) > 0 && tag != codec.ModuleDouble { // A string with a score is a word of a dictionary.
+			r.noteModuleString(name, text)
+		}
+		text = text[:0]
+		switch tag {
 		case codec.ModuleEnd:
 			return
 		case codec.ModuleSigned, codec.ModuleUnsigned:
@@ -25,7 +31,8 @@ func (r *reader) skipModuleData() {
 		case codec.ModuleDouble:
 			r.Decoder.Bytes(8)
 		case codec.ModuleString:
-			r.noteModuleString(name, r.Text())
+			whole := r.Text()
+			text = append(text, whole[:min(len(whole), maxModuleStringBytes)]...)
 		default:
 			r.Fail("the data of the module %s contains an item with unknown tag %d", name, tag)
 		}
@@ -39,7 +46,7 @@ const (
 )
 
 // ModuleStrings holds the distinct strings in the data that a module stores outside of keys, without a final zero byte.
-// They include the names of whatever that data describes, in any release of the module.
+// They include the names of whatever that data describes, which can thus be found without knowing its format.
 type ModuleStrings struct {
 	Set         map[string]struct{}
 	IsTruncated bool
