@@ -30,7 +30,7 @@ func TestLargeSearchCallsLeaveTheEventLoop(t *testing.T) {
 		"FT.TAGVALS i c", "FT.SEARCH i w9999 RETURN 1 t SUMMARIZE HIGHLIGHT TIMEOUT 0",
 		"FT.EXPLAIN i " + repeat(3000, "averylongword%d|") + "last",
 		"FT.DICTADD d" + repeat(20_000, " word%d"), "FT.DICTDUMP d", "FT.DICTDEL d word1",
-		"FT.SYNUPDATE i group" + repeat(5000, " word%d"), "FT.SYNDUMP i",
+		"FT.SYNUPDATE i group" + repeat(1500, " a-synonym-%d"), "FT.SYNDUMP i",
 		"FT.ALTER i SCHEMA ADD" + repeat(1000, " a-long-name-of-a-field-%d NUMERIC"), "FT.ALIASADD a i",
 	} {
 		for !f.runner.Inline(call("FT.INFO i")) { // A shard may still be finishing a message.

@@ -32,6 +32,9 @@ func TestIndexDefinitions(t *testing.T) {
 		c.Expect("FT.CREATE a PREFIX 1 "+strings.Repeat("x", keyspace.MaxDefinitionBytes/2)+" SCHEMA n NUMERIC", "+OK")
 	}
 	c.Match("FT.CREATE b PREFIX 1 "+strings.Repeat("x", keyspace.MaxDefinitionBytes/2)+" SCHEMA n NUMERIC", "1 MiB")
+	c.Expect("FT.DICTADD hidden word", ":1")
+	c.Match("FT.ALIASADD "+strings.Repeat("x", keyspace.MaxDefinitionBytes/2)+" a", `dictionary, "hidden"`)
+	c.Match("FT.DICTADD "+strings.Repeat("x", 257)+" word", "limited to 256 bytes")
 }
 
 func TestCreatingAnIndexNeedsAccessToItsKeys(t *testing.T) {

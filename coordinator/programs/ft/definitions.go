@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/definitions"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/search/lexicon"
 	"github.com/troupedb/troupe/shard/search/option"
 	"github.com/troupedb/troupe/shard/search/schema"
 	"github.com/zeebo/xxh3"
@@ -102,10 +103,18 @@ func (s *shardTables) storeIfAllowed(next *keyspace.Definitions) error {
 	case indexes > maxIndexes:
 		return fmt.Errorf("a cluster can have at most %d search indexes", maxIndexes)
 	case next.Size() > keyspace.MaxDefinitionBytes:
-		return keyspace.ErrDefinitionsTooLarge
+		return tooLargeError(next)
 	}
 	s.store(next)
 	return nil
+}
+
+// tooLargeError names the largest dictionary, because no command lists those.
+func tooLargeError(table *keyspace.Definitions) error {
+	if name, size := lexicon.LargestDictionary(table); size > 0 {
+		return fmt.Errorf("%w; the largest dictionary, %q, has %d bytes", keyspace.ErrDefinitionsTooLarge, name, size)
+	}
+	return keyspace.ErrDefinitionsTooLarge
 }
 
 // findIndex returns the index with the given name or alias, if the user may read it.

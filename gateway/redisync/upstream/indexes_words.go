@@ -17,8 +17,8 @@ import (
 
 // This file imports synonyms, dictionaries and the option PHONETIC.
 
-const wordsWarning = "Some synonyms or dictionaries are incomplete, because they exceed the limit of 1 MiB for all " +
-	"search definitions, or because the source refuses to dump them. Compare FT.SYNDUMP and FT.DICTDUMP on both sides."
+const wordsWarning = "Some synonyms or dictionaries are incomplete, because they exceed the cluster's limits, " +
+	"or because the source refuses to dump them. Compare FT.SYNDUMP and FT.DICTDUMP on both sides."
 
 const phoneticWarning = "The option PHONETIC of search indexes is not imported, because the source refuses FT.EXPLAIN."
 

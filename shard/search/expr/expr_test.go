@@ -131,3 +131,15 @@ func FuzzEvaluate(f *testing.F) {
 		}
 	})
 }
+
+func TestTooWideTimeIsNotFormatted(t *testing.T) {
+	for _, directive := range []string{"%1024Y", "%_900Y", "%%%9^%"} {
+		args := []Value{Number(1), Text(strings.Repeat(directive, 170))}
+		if n := testing.AllocsPerRun(10, func() { _, _ = formatTime(args) }); n > 0 {
+			t.Errorf("%s: %v allocations", directive, n)
+		}
+	}
+	if got := paddedBytes("2024 %%2024 %6Y%_3d"); got != 9 {
+		t.Errorf("got %d padded bytes", got)
+	}
+}

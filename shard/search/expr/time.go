@@ -2,7 +2,9 @@ package expr
 
 import (
 	"math"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/itchyny/timefmt-go"
 )
@@ -40,7 +42,7 @@ func formatTime(args []Value) (Value, error) {
 	err := requireKind(KindText, "time", args, 1)
 	t, ok := timeOf(args[0])
 	layout := optional(args, 1, "%FT%TZ")
-	if err != nil || !ok || len(layout) > maxTimeBytes {
+	if err != nil || !ok || len(layout) > maxTimeBytes || paddedBytes(layout) > maxTimeBytes {
 		return Null(), err
 	}
 	text := timefmt.Format(t, layout)
@@ -48,6 +50,23 @@ func formatTime(args []Value) (Value, error) {
 		return Null(), nil
 	}
 	return Text(text), nil
+}
+
+// paddedBytes returns the sum of the widths in a layout, with which a short layout can demand a long text.
+func paddedBytes(layout string) (sum int) {
+	for {
+		_, directive, found := strings.Cut(layout, "%")
+		if !found {
+			return sum
+		}
+		rest, width := strings.TrimLeft(directive, "-_^#0123456789"), 0
+		for _, c := range directive[:len(directive)-len(rest)] {
+			if unicode.IsDigit(c) {
+				width = min(10*width+int(c-'0'), maxTimeBytes+1)
+			}
+		}
+		sum, layout = sum+width, strings.TrimPrefix(rest, "%")
+	}
 }
 
 func parseTime(args []Value) (Value, error) {

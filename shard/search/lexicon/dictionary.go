@@ -1,6 +1,7 @@
 package lexicon
 
 import (
+	"fmt"
 	"slices"
 	"unicode/utf8"
 
@@ -9,6 +10,9 @@ import (
 
 // maxWordRunes is the length of the longest word of a dictionary, as in Redis.
 const maxWordRunes = 255
+
+// maxNameBytes limits the name of a dictionary, so that an error can quote it.
+const maxNameBytes = 256
 
 func isDictionaryWord(word string) bool {
 	return word != "" && utf8.RuneCountInString(word) <= maxWordRunes
@@ -32,6 +36,19 @@ func DictionaryNames(table *keyspace.Definitions) (names []string) {
 	return slices.Compact(names)
 }
 
+// LargestDictionary returns the dictionary that takes the most bytes of a table. The size is 0 if there is none.
+func LargestDictionary(table *keyspace.Definitions) (largest string, size int) {
+	sizes := map[string]int{}
+	for name, bucket := range table.All(keyspace.DictionaryDefinition) {
+		_, _, owner := parseName(name)
+		sizes[owner] += len(name) + len(bucket)
+		if sizes[owner] > size {
+			largest, size = owner, sizes[owner]
+		}
+	}
+	return largest, size
+}
+
 // Words yields the words in no particular order.
 func (d Dictionary) Words(yield func(string) bool) {
 	d.words.all(func(p pair) bool { return yield(p.key) })
@@ -40,6 +57,9 @@ func (d Dictionary) Words(yield func(string) bool) {
 // Add returns the table in which the dictionary has the given words, and the number of new ones. Like Redis, it ignores
 // words that are empty or too long.
 func (d Dictionary) Add(words [][]byte) (_ *keyspace.Definitions, added int, _ error) {
+	if len(d.words.owner) > maxNameBytes {
+		return nil, 0, fmt.Errorf("the name of a dictionary is limited to %d bytes", maxNameBytes)
+	}
 	return d.words.add(dictionaryPairs(words))
 }
 

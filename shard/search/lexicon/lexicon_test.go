@@ -80,6 +80,12 @@ func TestCapacity(t *testing.T) {
 	if _, err := SynonymsOf(nil, "index").Add(groups); err != nil {
 		t.Error(err)
 	}
+	if _, err := SynonymsOf(nil, "index").Add(ParseUpdate(words[:1500])); err != nil {
+		t.Error(err)
+	}
+	if _, err := SynonymsOf(nil, "index").Add(ParseUpdate(words[:2000])); err != errBucketTooLarge {
+		t.Errorf("a huge group: got %v", err)
+	}
 	words[0] = make([]byte, 100_000)
 	if _, err := SynonymsOf(nil, "index").Add(ParseUpdate(words)); err != keyspace.ErrDefinitionsTooLarge {
 		t.Errorf("a group with a long name: got %v", err)

@@ -8,6 +8,7 @@ package lexicon
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"iter"
 	"maps"
 	"slices"
@@ -19,6 +20,11 @@ import (
 
 // buckets and bucketOf are part of the stored format. A set that fills the table has buckets of about 4 KiB.
 const buckets = 256
+
+// maxBucketBytes limits a bucket with its name, because every shard logs it whole whenever it changes.
+const maxBucketBytes = 32 << 10
+
+var errBucketTooLarge = errors.New("a synonym group, or the words that are stored together, would exceed 32 KiB")
 
 func bucketOf(key string) byte { return byte(xxh3.HashString(key)) }
 
@@ -157,6 +163,9 @@ func (r relation) edit(pairs []pair, change func(map[pair]bool, pair)) (_ *keysp
 		}
 		if len(set) != before {
 			name, value := r.name(byte(i)), encode(slices.Collect(maps.Keys(set)))
+			if len(set) > before && len(name)+len(value) > maxBucketBytes {
+				return nil, 0, errBucketTooLarge
+			}
 			changes = append(changes, keyspace.Definition{Kind: r.role.kind(), Name: name, Value: value})
 			growth, size = growth+len(set)-before, size+len(name)+len(value)
 		}
