@@ -50,8 +50,10 @@ func TestInfoSections(t *testing.T) {
 		"Errorstats Cluster Keyspace Keysizes"
 	const all = "Server Clients Memory Persistence Threads Stats Replication CPU Hotkeys Modules Commandstats " +
 		"Errorstats Latencystats Cluster Keyspace Keysizes Cluster_totals"
+	const search = "search_indexes search_fields_statistics search_memory search_warnings_and_errors"
 	for args, want := range map[string]string{
-		"": byDefault, "default": byDefault, "all": all, "EVERYTHING": all,
+		"": byDefault, "default": byDefault, "all": all, "modules": "Modules " + search,
+		"EVERYTHING":           strings.Replace(all, "Keysizes", "Keysizes "+search, 1),
 		"keyspace server":      "Server Keyspace",
 		"default commandstats": strings.Replace(byDefault, "Err", "Commandstats Err", 1), "bogus": "",
 	} {

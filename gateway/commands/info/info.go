@@ -2,6 +2,7 @@ package info
 
 import (
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
@@ -317,8 +319,12 @@ func wantedSections(args [][]byte) func(*section) bool {
 			named[name] = true
 		}
 	}
-	wantSearch := named["modules"] || named["search"]
+	wantSearch := named["modules"] || named["search"] ||
+		slices.ContainsFunc(args, func(arg []byte) bool { return engine.IsKeyword(arg, "EVERYTHING") })
 	return func(s *section) bool {
-		return all || wantDefault && s.inDefault || named[s.name] || wantSearch && strings.HasPrefix(s.name, "search_")
+		if strings.HasPrefix(s.name, "search_") { // As in Redis, "all" leaves out the sections of modules.
+			return wantSearch || named[s.name]
+		}
+		return all || wantDefault && s.inDefault || named[s.name]
 	}
 }
