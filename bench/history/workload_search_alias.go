@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"net"
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/resp/client"
@@ -12,14 +13,30 @@ import (
 //
 //   - The alias is a register, whose value is the suffix that distinguishes its index from the first one.
 //   - A query through the alias finds all accounts, whatever is being changed.
-//   - A query on an added field is refused, or finds all accounts. It is never refused after it has been answered, or
-//     after FT.INFO has shown the end of the backfill.
+//   - Each further index is a register, whose value is the name of its last field.
+//   - A query on that field is refused, or finds all accounts. On one connection, it is never refused after it has
+//     been answered, or after FT.INFO has shown the end of the backfill. A Rollback can undo that, but ends
+//     the connection.
 
 // ownIndex describes the last index that a session has given the alias. No other session changes that index.
 type ownIndex struct {
-	name    string // "" if there is none
-	field   string // the last field that has been added, or ""
-	isBuilt bool   // The session has seen that queries can use that field.
+	name  string // "" if there is none
+	built builtField
+}
+
+// builtField is a field that a connection has seen to be ready for queries.
+type builtField struct {
+	name   string
+	socket net.Conn
+}
+
+// lastCreatedField is the last field of session.createIndex.
+const lastCreatedField = "version"
+
+// writesRegister returns r with a step that sets a register.
+func (r request) writesRegister(key, value string) request {
+	r.steps = []step{{kind: stepSet, key: key, value: value}}
+	return r
 }
 
 func (s *session) searchAlias() string { return s.searchIndex() + "alias" }
@@ -30,7 +47,7 @@ func aliasTurn(s *session) {
 		s.replaceOwnIndex()
 	case choice == 1 && s.ownIndex.name != "":
 		s.alterOwnIndex()
-	case choice < 6 && s.ownIndex.field != "":
+	case choice < 6 && s.ownIndex.name != "":
 		s.checkAddedField()
 	case choice < 10:
 		s.do(s.readAlias())
@@ -60,9 +77,10 @@ func infoEntry(info client.Value, name string) client.Value {
 func (s *session) replaceOwnIndex() {
 	suffix, previous := s.unique(), s.ownIndex.name
 	name := s.searchIndex() + suffix
-	move := plain(client.Simple, "FT.ALIASUPDATE", s.searchAlias(), name)
-	move.steps = []step{{kind: stepSet, key: s.searchAlias(), value: suffix}}
-	for _, r := range []request{s.createIndex(name), move} {
+	for _, r := range []request{
+		s.createIndex(name).writesRegister(name, lastCreatedField),
+		plain(client.Simple, "FT.ALIASUPDATE", s.searchAlias(), name).writesRegister(s.searchAlias(), suffix),
+	} {
 		op := s.do(r)
 		if op.Outcome != Done {
 			return
@@ -70,35 +88,41 @@ func (s *session) replaceOwnIndex() {
 	}
 	s.ownIndex = ownIndex{name: name}
 	if previous != "" {
-		s.do(plain(client.Simple, "FT.DROPINDEX", previous))
+		s.do(plain(client.Simple, "FT.DROPINDEX", previous).writesRegister(previous, "dropped").
+			orFailsWith("Unknown Index name", step{kind: stepGet, key: previous}))
 	}
 }
 
 // alterOwnIndex adds a field, which indexes the number of each account.
 func (s *session) alterOwnIndex() {
-	field := fmt.Sprintf("id%x", s.unique())
-	op := s.do(plain(client.Simple, "FT.ALTER", s.ownIndex.name, "SCHEMA", "ADD", "id", "AS", field, "NUMERIC"))
+	name, field := s.ownIndex.name, fmt.Sprintf("id%x", s.unique())
+	op := s.do(plain(client.Simple, "FT.ALTER", name, "SCHEMA", "ADD", "id", "AS", field, "NUMERIC").
+		writesRegister(name, field).orFailsWith("no such index", step{kind: stepGet, key: name}))
 	if op.Outcome == Done {
-		s.ownIndex.field, s.ownIndex.isBuilt = field, false
 		s.checkAddedField()
 	}
 }
 
 func (s *session) checkAddedField() {
-	own := &s.ownIndex
-	describe := checked(func(v client.Value) bool {
-		own.isBuilt = own.isBuilt || isNumber(infoEntry(v, "indexing"), 0)
-		return strings.Contains(infoEntry(v, "attributes").Format(), own.field)
-	}, "FT.INFO", own.name)
-	query := checked(func(v client.Value) bool {
-		if isErrorWith(v, "Unknown field") {
-			return !own.isBuilt
+	own, last := &s.ownIndex, builtField{socket: s.socket}
+	s.do(command(step{kind: stepGet, key: own.name}, func(v client.Value, read *step) bool {
+		for _, field := range infoEntry(v, "attributes").Elems {
+			last.name = string(infoEntry(field, "attribute").Text)
 		}
-		own.isBuilt = true
-		return AccountsHold(v)
-	}, append(sortedSearch(own.name, "@"+own.field+":[0 +inf]", "balance"), "DIALECT", "2")...)
-	described := s.do(describe)
-	if described.Outcome == Done {
-		s.do(query)
+		if isNumber(infoEntry(v, "indexing"), 0) {
+			own.built = last
+		}
+		read.value = last.name
+		return last.name != "" || isErrorWith(v, "no such index")
+	}, "FT.INFO", own.name))
+	if last.name == "" || last.name == lastCreatedField {
+		return
 	}
+	s.do(checked(func(v client.Value) bool {
+		if isErrorWith(v, "Unknown field") {
+			return own.built != last
+		}
+		own.built = last
+		return AccountsHold(v)
+	}, append(sortedSearch(own.name, "@"+last.name+":[0 +inf]", "balance"), "DIALECT", "2")...))
 }
