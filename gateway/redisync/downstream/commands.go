@@ -98,7 +98,7 @@ func (x *Exporter) psync(s *session.Session, call *session.LocalCall) {
 		case resumed:
 			call.Out.Simple("CONTINUE")
 		case isPSync && f.stream == nil:
-			call.Out.Simple("FULLRESYNC " + newID(s.Server) + " 0")
+			call.Out.Simple("FULLRESYNC " + newID(x.srv) + " 0")
 		case isPSync:
 			call.Out.Simple("FULLRESYNC " + f.stream.id + " 0")
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
@@ -38,7 +39,7 @@ func TestReplconfOptions(t *testing.T) {
 }
 
 func TestFullOrPartialSync(t *testing.T) {
-	x := New(&session.Server{}, nil, nil, nil)
+	x := New(&session.Server{Topology: topology.NewStore(topology.SingleNode(topology.EvenSlots(1)))}, nil, nil, nil)
 	defer x.Stop()
 	first, resumes := x.register(&session.Session{ID: 1}, true, noReplicationID, -2)
 	if resumes || len(first.stream.id) != 40 {

@@ -71,7 +71,7 @@ func (x *Exporter) register(s *session.Session, sendsAcks bool, id string, offse
 	case resumed:
 		f.stream = x.streams[id]
 	case !f.link.RDBOnly:
-		f.stream = &stream{id: newID(s.Server), grown: make(chan struct{}), guard: newVersionGuard(f)}
+		f.stream = &stream{id: newID(x.srv), grown: make(chan struct{}), guard: newVersionGuard(f)}
 		f.stream.ctx, f.stream.cancel = context.WithCancelCause(x.ctx)
 	}
 	x.counts.Add(resumed, id != noReplicationID)
