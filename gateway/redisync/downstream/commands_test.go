@@ -39,7 +39,7 @@ func TestReplconfOptions(t *testing.T) {
 }
 
 func TestFullOrPartialSync(t *testing.T) {
-	x := New(&session.Server{Topology: topology.NewStore(topology.SingleNode(topology.EvenSlots(1)))}, nil, nil, nil)
+	x := New(newTestServer(), nil, nil, nil)
 	defer x.Stop()
 	first, resumes := x.register(&session.Session{ID: 1}, true, noReplicationID, -2)
 	if resumes || len(first.stream.id) != 40 {
@@ -67,4 +67,8 @@ func TestFullOrPartialSync(t *testing.T) {
 			t.Errorf("%s: resumes = %v with stream %p; the existing one is %p", tc.name, resumes, f.stream, s)
 		}
 	}
+}
+
+func newTestServer() *session.Server {
+	return &session.Server{Topology: topology.NewStore(topology.SingleNode(topology.EvenSlots(1)))}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
 )
@@ -14,7 +13,7 @@ import (
 func TestFailureNamesKindOfFollower(t *testing.T) {
 	for rdbOnly, want := range map[bool]string{true: "backup failed", false: "the server will resync"} {
 		var out strings.Builder
-		x := New(&session.Server{Topology: topology.NewStore(topology.SingleNode(topology.EvenSlots(1)))}, nil, slog.New(slog.NewTextHandler(&out, nil)), nil)
+		x := New(newTestServer(), nil, slog.New(slog.NewTextHandler(&out, nil)), nil)
 		client := &session.Session{ID: 1}
 		client.Conn, client.Link = &eventloop.Conn{}, &session.Link{RDBOnly: rdbOnly}
 		f, _ := x.register(client, false, noReplicationID, -1)
