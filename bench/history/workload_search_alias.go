@@ -11,7 +11,7 @@ import (
 // The clients of the workload Search also build further indexes on the same keys, move one alias among them, add fields
 // to them and drop them. These rules apply:
 //
-//   - The alias is a register, whose value is the suffix that distinguishes its index from the first one.
+//   - The alias is checked as a register. Its value is the unique suffix of the name of its current index.
 //   - A query through the alias finds all accounts, whatever is being changed.
 //   - Each further index is a register, whose value is the name of its last field.
 //   - A query on that field is refused, or finds all accounts. On one connection, it is never refused after it has

@@ -52,7 +52,7 @@ func formatTime(args []Value) (Value, error) {
 	return Text(text), nil
 }
 
-// paddedBytes returns the sum of the widths in a layout, with which a short layout can demand a long text.
+// paddedBytes returns the sum of the field widths in a layout, such as the 1024 of "%1024Y".
 func paddedBytes(layout string) (sum int) {
 	for {
 		_, directive, found := strings.Cut(layout, "%")

@@ -166,7 +166,7 @@ func (p *parser) tag() *Node {
 // tagWord parses a part of a tag.
 func (p *parser) tagWord() string { return p.term(p.operand(word, number, quoted)) }
 
-// term is like value, for a word or a tag. Those can have escapes even in a parameter.
+// term returns the text of a word or a tag. Unlike parser.value, it also removes the escapes in a parameter.
 func (p *parser) term(t token) string {
 	if t.isParameter {
 		return unescape(p.value(t))

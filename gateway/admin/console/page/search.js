@@ -27,7 +27,7 @@ async function nameOf(label) {
   const name = unescapeLabel(label), start = name.match(SHORTENED)?.[1]
   if (!start) return name
   const matches = (await read(0, 'FT._LIST')).filter(other => other != start && other.startsWith?.(start))
-  if (matches.length != 1) throw new Error(`${matches.length} names begin like this one. Use the command line.`)
+  if (matches.length != 1) throw new Error(`${matches.length} index names have this prefix. Use the command line.`)
   return matches[0]
 }
 
