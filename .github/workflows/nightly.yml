@@ -14,9 +14,9 @@ jobs:
       fail-fast: false
       matrix:
         # The part "deployment" is missing, because it needs cgroup v1, which the hosted runners do not have.
-        part: [simulation, processes, slow, one_loop, race, scripts, suites, clients, applications, packages]
+        part: [simulation, processes, soak, slow, one_loop, race, scripts, suites, clients, applications, packages]
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 120
     container:
       # .ci/nightly installs Debian 12's packages, whose Redis 7.0 is the old server that some tests need.
       image: golang:1.26-bookworm
@@ -42,3 +42,9 @@ jobs:
         with:
           name: simulation
           path: /tmp/troupe-sim-*
+      - name: Keep the chart, the logs and the profiles of the soak test
+        if: always() && matrix.part == 'soak'
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak
+          path: /tmp/troupe-soak-*

@@ -22,6 +22,7 @@
 //     nightly tier also cuts the power of real file systems.
 //   - A continuous backup continues through kills and splits. Its points have whole transactions, and survive the loss
 //     of all nodes and disks.
+//   - Under an hour of load and faults, the use of memory, goroutines, open files and disk space levels off.
 //
 // The tests that kill, pause or isolate nodes under load use the workloads and the checker of package history. They
 // save a history that has an anomaly in a temporary file.
@@ -39,6 +40,7 @@
 //	go test ./bench/robustness -run RandomRestarts -ends 10 -count 10 -timeout 1h
 //	go test ./bench/robustness -run PausesNearLeaseExpiry -pauses 100 -timeout 1h
 //	go test ./bench/robustness -run PartitionsKeep -partitions 100 -timeout 1h
+//	go test ./bench/robustness -run Soak -soak 4h -timeout 5h -v
 //
 // Cluster tests give each node its own ports and each cluster a unique name, so that concurrent runs do not interfere.
 //
