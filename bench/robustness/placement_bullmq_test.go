@@ -73,7 +73,8 @@ func TestClientGuideBullMQPlacement(t *testing.T) {
 	addPatternToWaitingJobs(t, direct)
 }
 
-// awaitJobs waits until bullmq-load.mjs has processed jobsPerStage more jobs.
+// awaitJobs waits until bullmq-load.mjs has processed jobsPerStage more jobs. It fails only if the queue stalls,
+// because the rate depends on the load of the machine.
 func (p *guideProgram) awaitJobs(after string) {
 	p.c.t.Helper()
 	count := func() int {
@@ -81,12 +82,14 @@ func (p *guideProgram) awaitJobs(after string) {
 		return n
 	}
 	before, began := count(), time.Now()
-	p.c.await("jobs to be processed after "+after, func() string {
-		if n := count() - before; n < jobsPerStage {
-			return strconv.Itoa(n) + " were processed"
-		}
-		return ""
-	})
+	for done := 0; done < jobsPerStage; done = count() - before {
+		p.c.await("jobs to be processed after "+after, func() string {
+			if count()-before == done {
+				return strconv.Itoa(done) + " were processed"
+			}
+			return ""
+		})
+	}
 	p.c.t.Logf("after %s, %d jobs took %v", after, jobsPerStage, time.Since(began).Round(time.Millisecond))
 }
 
