@@ -27,6 +27,7 @@ type Options struct {
 	// every command. A difference fails the command.
 	Shadows bool
 	Dir     string // working directory; defaults to a new temporary directory
+	Binary  string // path of the program; defaults to the result of Build
 }
 
 // Start builds cmd/troupe (once per test binary), runs it on a free loopback port, and returns once it responds to
@@ -42,7 +43,7 @@ func Start(t testing.TB, opt Options) *Server {
 	port := freePort(t)
 	// --isolated keeps the node from joining other nodes on this machine.
 	args := append([]string{"--isolated", "--save", "", "--port", strconv.Itoa(port)}, opt.Args...)
-	cmd := exec.Command(bin, args...)
+	cmd := exec.Command(cmp.Or(opt.Binary, bin), args...)
 	cmd.Env = slices.Concat(inheritedEnv(), NodeEnv(!slices.Contains(opt.Args, "--isolated=false")), opt.Env)
 	if opt.Shadows {
 		cmd.Env = append(cmd.Env, "TROUPE_TEST_SHADOWS=1")
