@@ -66,18 +66,6 @@ func (page *tab) logIn(user string) {
 		chromedp.KeyEvent("p\r"))
 }
 
-// awaitReply waits until the reply to a command, as client.Value formats it, contains want.
-func (n *node) awaitReply(want string, args ...string) {
-	n.c.t.Helper()
-	n.c.await(fmt.Sprintf("%q to return %s", args, want), func() string {
-		v, err := n.do(args...)
-		if err != nil || !strings.Contains(v.Format(), want) {
-			return fmt.Sprint(v.Format(), " ", err)
-		}
-		return ""
-	})
-}
-
 func gzipped(t *testing.T, text string, repeats int) string {
 	t.Helper()
 	var out bytes.Buffer

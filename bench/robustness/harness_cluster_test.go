@@ -64,6 +64,7 @@ type node struct {
 	actorPort       int
 	peerPort        int
 	dir             string
+	confFile        string          // an optional configuration file, which also decides the placement
 	bootstraps      bool            // the node takes part in bootstrapping the cluster
 	pass            string          // password to start with; defaults to the cluster's
 	noPass          bool            // start without a password
@@ -146,7 +147,11 @@ func (n *node) args() []string {
 		"--peer-port", strconv.Itoa(n.peerPort), "--cluster", n.c.name, "--name", n.name, "--join",
 		strings.Join(n.c.seeds, ","),
 		"--console-port", strconv.Itoa(n.consolePort), "--log-level", "info",
-		"--placement", cmp.Or(n.c.placement, "sparse"),
+	}
+	if n.confFile != "" {
+		args = slices.Insert(args, 0, n.confFile)
+	} else {
+		args = append(args, "--placement", cmp.Or(n.c.placement, "sparse"))
 	}
 	if n.bootstraps {
 		args = append(args, "--bootstrap-expect", strconv.Itoa(len(n.c.seeds)))
@@ -311,6 +316,18 @@ func (n *node) mustRun(lines ...string) {
 	for _, line := range lines {
 		n.mustDo(strings.Fields(line)...)
 	}
+}
+
+// awaitReply waits until the reply to a command, as client.Value formats it, contains want.
+func (n *node) awaitReply(want string, args ...string) {
+	n.c.t.Helper()
+	n.c.await(fmt.Sprintf("%q to return %s", args, want), func() string {
+		v, err := n.do(args...)
+		if err != nil || !strings.Contains(v.Format(), want) {
+			return fmt.Sprint(v.Format(), " ", err)
+		}
+		return ""
+	})
 }
 
 // status returns the node's view of the cluster.
