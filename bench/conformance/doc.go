@@ -1,8 +1,8 @@
 // Package conformance compares Troupe's replies, byte for byte, with those of redis-server.
 //
 // Each testdata/<group>/<command>.case file contains named cases, which are scripts of commands on one or more
-// connections. The <command>.golden file next to it contains the replies of redis-server. Golden files are never edited
-// by hand. To record them from an installed redis-server, run:
+// connections. The <command>.golden file next to it contains the replies of redis-server. Do not edit golden files by
+// hand; docs/internals/testing.md lists the few replies that were. To record them from an installed redis-server, run:
 //
 //	go test ./bench/conformance -rewrite
 //	go test ./bench/conformance -rewrite -run GoldenEqualsLiveRedis/debug/8.8.0/string/get    # one file
