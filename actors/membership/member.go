@@ -64,7 +64,7 @@ func (m *Member) localPort() int { return cmp.Or(m.DiscoveryPort, m.GossipPort) 
 
 // wireVersion is the version of the gossip tags and of the basic meaning of catalog entries. Nodes with different
 // values refuse each other, so raising it rules out a rolling upgrade. Raise it only if old and new nodes cannot share
-// a cluster at all. For an addition that can wait until all nodes are upgraded, raise catalog.ClusterVersion instead.
+// a cluster at all. For an addition that can wait until all nodes are upgraded, raise clusterversion.Current instead.
 const wireVersion = "2"
 
 // Tag names. They are short because all tags share a 512-byte limit.

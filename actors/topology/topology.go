@@ -296,7 +296,7 @@ type Topology struct {
 	PreviousIncarnations []PreviousIncarnation
 	// ReplicationFactor is the number of nodes that should store each shard, including the primary.
 	ReplicationFactor int
-	// ClusterVersion is the cluster version in force, which every member supports. See catalog.ClusterVersion.
+	// ClusterVersion is the cluster version in force, which every member supports. See package clusterversion.
 	ClusterVersion uint32
 	// Failovers lists the most recent failovers, oldest first.
 	Failovers []Failover

@@ -8,7 +8,8 @@
 //
 // Binary.CheckDirectory and Binary.CheckArchive load a fixture into a new node, and expect the same replies. A fixture
 // therefore stays valid when the data set grows. It does not depend on the machine that wrote it, and its keys expire
-// in 2191. Its node had no peers, so the journal has no replicas.
+// in 2191. Its node had no peers, so the journal has no replicas, moves or prepared transactions. TestUpgrade in
+// package robustness covers those, from one release to the next.
 //
 // testdata has a fixture for each cluster version. docs/versions.md says when one may be rewritten.
 package formats

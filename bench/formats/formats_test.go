@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/shard/types"
 )
 
@@ -18,7 +18,7 @@ var rewrite = flag.Bool("rewrite", false, "replace the fixture of the current cl
 
 const rewriteAdvice = "`go test ./bench/formats -rewrite` replaces the fixture of the current cluster version. That " +
 	"is allowed only if no release has this version. Otherwise, users have such files: keep reading them, and put " +
-	"the change behind a new catalog.ClusterVersion. See docs/versions.md."
+	"the change behind a new clusterversion.Current. See docs/versions.md."
 
 func fixtureOf(version int) string { return filepath.Join("testdata", fmt.Sprint("v", version)) }
 
@@ -34,11 +34,13 @@ func TestCommittedFixturesLoad(t *testing.T) {
 	slowtest.Skip(t)
 	binary := build(t)
 	if *rewrite {
-		must(t, os.RemoveAll(fixtureOf(catalog.ClusterVersion)))
-		binary.Write(t, fixtureOf(catalog.ClusterVersion))
+		must(t, os.RemoveAll(fixtureOf(clusterversion.Current)))
+		binary.Write(t, fixtureOf(clusterversion.Current))
 	}
-	for version := 1; version <= catalog.ClusterVersion; version++ {
+	for version := 1; version <= clusterversion.Current; version++ {
 		t.Run(fmt.Sprint("archive-v", version), func(t *testing.T) { binary.CheckArchive(t, fixtureOf(version)) })
+	}
+	for version := clusterversion.Oldest; version <= clusterversion.Current; version++ {
 		t.Run(fmt.Sprint("directory-v", version), func(t *testing.T) { binary.CheckDirectory(t, fixtureOf(version)) })
 	}
 	if t.Failed() {
@@ -63,7 +65,7 @@ func TestFixtureHasEveryTypeAndEncoding(t *testing.T) {
 		"zset":   {"listpack", "skiplist"},
 		"hash":   {"listpack", "listpackex", "hashtable"},
 	}
-	replies := readReplies(t, fixtureOf(catalog.ClusterVersion))
+	replies := readReplies(t, fixtureOf(clusterversion.Current))
 	for _, dataType := range types.All() {
 		for _, encoding := range append(encodings[dataType.Name], ".+") {
 			pattern := fmt.Sprintf(`TYPE .*log.* -> \+%s\nOBJECT ENCODING .*"%s"`, dataType.Name, encoding)

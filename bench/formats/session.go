@@ -29,9 +29,11 @@ var dataSet = template.Must(template.New("").Funcs(template.FuncMap{
 }).Parse(dataSetText))
 
 // StoreValues stores the data set's values and indexes in database 0, under a prefix. It returns a function that
-// expects them at another address or time. The nodes must allow DEBUG.
+// expects them at another address or time. The nodes must allow DEBUG. They may run an earlier release, so the commands
+// that they lack are left out.
 func StoreValues(t testing.TB, addr, prefix string) (check func(addr string)) {
 	s := dial(t, addr)
+	s.skipUnknown = true
 	s.run("create", prefix)
 	s.run("edit", prefix)
 	s.awaitIndexes()
@@ -41,8 +43,9 @@ func StoreValues(t testing.TB, addr, prefix string) (check func(addr string)) {
 
 // A session is a connection to a node. Its methods fail the test if they cannot complete.
 type session struct {
-	t    testing.TB
-	conn *client.Conn
+	t           testing.TB
+	conn        *client.Conn
+	skipUnknown bool // record leaves out the commands that the node lacks.
 }
 
 func dial(t testing.TB, addr string) session {
@@ -50,7 +53,7 @@ func dial(t testing.TB, addr string) session {
 	conn, err := client.Dial(addr, timeout)
 	must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	return session{t, conn}
+	return session{t: t, conn: conn}
 }
 
 func must(t testing.TB, err error) {
@@ -97,6 +100,10 @@ func (s session) run(section string, prefixes ...string) (replies string) {
 // record sends each line of commands, and returns the recorded replies.
 func (s session) record(commands string) (replies string) {
 	for command := range strings.SplitSeq(strings.TrimSpace(commands), "\n") {
+		name, _, _ := strings.Cut(command, " ")
+		if s.skipUnknown && s.do("COMMAND INFO " + name).Elems[0].Nil {
+			continue
+		}
 		replies += command + separator + oneLine(s.do(command)) + "\n"
 	}
 	return replies

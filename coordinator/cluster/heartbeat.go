@@ -3,6 +3,7 @@ package cluster
 import (
 	"time"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
@@ -75,7 +76,7 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 	if !st.IsLeader && addr == "" {
 		return
 	}
-	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion, observations: hs.observer.observations()}
+	h := heartbeat{seq: seq, maxClusterVersion: clusterversion.Newest(), observations: hs.observer.observations()}
 	node := hs.self.serving.Load()
 	if node != nil {
 		h.loads, h.moves, h.resources = node.ShardLoads(), node.MoveProgress(), node.Resources()

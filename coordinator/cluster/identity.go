@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/consensus/wal"
@@ -31,6 +32,8 @@ type identity struct {
 	Ranges     slotRanges `json:"first_slots,omitzero"`
 	// KeyPatterns holds the encoded key patterns of the cluster, without which its keys could not be found.
 	KeyPatterns string `json:"key_patterns,omitempty"`
+	// ClusterVersion is the highest cluster version under which the node has written to its directory.
+	ClusterVersion uint32 `json:"cluster_version,omitempty"`
 }
 
 // slots returns the cluster's ranges together with its key patterns.
@@ -117,6 +120,10 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 	if err != nil {
 		return id, nil, fmt.Errorf("--dir %s: %w", opts.Dir, err)
 	}
+	if err = nd.checkVersion(); err != nil {
+		nd.close()
+		return id, nil, err
+	}
 	if err = nd.openLog(opts); err != nil {
 		nd.close()
 		return id, nil,
@@ -134,6 +141,16 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 	}
 	nd.saved = id
 	return id, nd, nil
+}
+
+// checkVersion refuses a directory that may have the formats of a later release. It must be called before any log is
+// read, because the node would take those formats for damage, and try to repair them.
+func (nd *nodeDir) checkVersion() error {
+	id, _ := nd.readIdentity() // loadIdentity reports the error.
+	if err := clusterversion.CheckReadable(id.ClusterVersion); err != nil {
+		return fmt.Errorf("cannot use --dir %s: %w. Start the node with the later release", nd.dir, err)
+	}
+	return nil
 }
 
 // hasUnidentifiedData reports whether the directory has shard data but no valid identity. It loads the data only if the
@@ -217,15 +234,16 @@ func (nd *nodeDir) resetLog(id identity) (identity, error) {
 	return id, nil
 }
 
-// setCluster sets which cluster the node belongs to, the slots of its shards, and its key patterns. It reports whether
-// any of them has changed.
-func (id *identity) setCluster(cluster string, recoveries int, slots *topology.Slots) bool {
-	patterns := slots.KeyPatterns().Encode()
-	if id.Cluster == cluster && id.Recoveries == recoveries && slots.SameRanges(id.Ranges.Slots) &&
-		id.KeyPatterns == patterns {
+// setCluster sets which cluster the node belongs to, the slots of its shards, its key patterns and its version. It
+// reports whether any of them has changed.
+func (id *identity) setCluster(cluster string, recoveries int, topo *topology.Topology) bool {
+	patterns := topo.KeyPatterns().Encode()
+	if id.Cluster == cluster && id.Recoveries == recoveries && topo.SameRanges(id.Ranges.Slots) &&
+		id.KeyPatterns == patterns && id.ClusterVersion >= topo.ClusterVersion {
 		return false
 	}
-	id.Cluster, id.Recoveries, id.Ranges, id.KeyPatterns = cluster, recoveries, slotRanges{slots}, patterns
+	id.Cluster, id.Recoveries, id.Ranges, id.KeyPatterns = cluster, recoveries, slotRanges{topo.Slots}, patterns
+	id.ClusterVersion = max(id.ClusterVersion, topo.ClusterVersion)
 	return true
 }
 

@@ -107,7 +107,7 @@ type heartbeat struct {
 	resources         catalog.Resources
 	loads             []catalog.ShardLoad
 	moves             []Move
-	maxClusterVersion uint32 // the sender's catalog.ClusterVersion
+	maxClusterVersion uint32 // the sender's clusterversion.Newest
 	stall             Stall
 	durableOffset     uint64
 	unusableReplicas  []topology.MemberNumber

@@ -15,7 +15,8 @@ import (
 const lossReminderInterval = 10 * time.Minute
 
 // maxIdentityWait is how long a serving node waits for its identity file before it applies a topology, which its lease
-// depends on. Only a node that loses its catalog needs the file to be current; see localData.shardsInRanges.
+// depends on. The file needs to be current only for a node that loses its catalog or is downgraded; see
+// localData.shardsInRanges and nodeDir.checkVersion.
 const maxIdentityWait = 100 * time.Millisecond
 
 // maxFinalApplyTime is how long a node that has been failed over may take to apply that topology before it is stopped.
@@ -114,18 +115,18 @@ func settingPairs(s *catalog.State) (pairs []string) {
 	return pairs
 }
 
-// recordCluster updates gossip and the node's directory if the cluster's ID or its mapping of keys to shards has
-// changed since last, which may be nil.
+// recordCluster updates gossip and the node's directory if the cluster's ID, its version or its mapping of keys to
+// shards has changed since last, which may be nil.
 func (w *catalogWatcher) recordCluster(last, topo *topology.Topology) {
 	if last != nil && topo.ClusterID == last.ClusterID && topo.SameRanges(last.Slots) &&
-		topo.KeyPatterns().Version() == last.KeyPatterns().Version() {
+		topo.KeyPatterns().Version() == last.KeyPatterns().Version() && topo.ClusterVersion == last.ClusterVersion {
 		return
 	}
 	origin, r := w.store.origin()
 	if r.Count > 0 {
 		w.net.gossip.SetRecovery(r)
 	}
-	if w.opts.Dir == "" || !w.self.id.setCluster(origin, r.Count, topo.Slots) {
+	if w.opts.Dir == "" || !w.self.id.setCluster(origin, r.Count, topo) {
 		return
 	}
 	id, previous, saved := w.self.id, w.identitySaved, make(chan struct{})
@@ -217,6 +218,9 @@ func (w *catalogWatcher) logChanges(last, topo *topology.Topology) {
 		case !down && prevState == topology.Down:
 			log.Info("node up", "node", m.Name)
 		}
+	}
+	if last != nil && topo.ClusterVersion > last.ClusterVersion {
+		log.Info("cluster version raised: nodes can no longer be downgraded", "version", topo.ClusterVersion)
 	}
 	w.logMembershipChanges(last, topo)
 	w.logFailovers(last, topo)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
@@ -272,7 +273,7 @@ func (w *clusterWorld) view() View {
 		LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			for _, p := range w.nodes {
 				if p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.heartbeatAt > 0 {
-					return HeartbeatInfo{Age: w.now - p.heartbeatAt, MaxClusterVersion: ClusterVersion}, true
+					return HeartbeatInfo{Age: w.now - p.heartbeatAt, MaxClusterVersion: clusterversion.Current}, true
 				}
 			}
 			return HeartbeatInfo{}, false

@@ -3,6 +3,7 @@ package catalog
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
@@ -30,7 +31,7 @@ func NewBootstrap(id, name string, slots *topology.Slots, m Member, at int64, se
 // encodeSelf returns the description that m submits when it bootstraps or joins a cluster.
 func (m *Member) encodeSelf() *troupev1.CatalogMember {
 	e := m.encode()
-	e.MinClusterVersion, e.MaxClusterVersion = minClusterVersion, ClusterVersion
+	e.MinClusterVersion, e.MaxClusterVersion = clusterversion.Oldest, clusterversion.Newest()
 	return e
 }
 

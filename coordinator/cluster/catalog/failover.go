@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/actors/topology"
 )
 
@@ -17,7 +18,7 @@ const maxCandidateHeartbeatAgeMillis = 2*HeartbeatInterval + 100
 // does not track heartbeats, the result has an Age of 0, so every member counts as responsive.
 func (v *View) lastHeartbeat(m *Member) HeartbeatInfo {
 	if v.LastHeartbeat == nil {
-		return HeartbeatInfo{MaxClusterVersion: ClusterVersion}
+		return HeartbeatInfo{MaxClusterVersion: clusterversion.Current}
 	}
 	if info, ok := v.LastHeartbeat(m); ok {
 		return info

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/actors/topology"
 )
 
@@ -95,7 +96,7 @@ func TestFailoverActions(t *testing.T) {
 			if strings.Contains(c.unresponsive, m.ID[:1]) {
 				age++
 			}
-			return HeartbeatInfo{Age: age, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
+			return HeartbeatInfo{Age: age, MaxClusterVersion: clusterversion.Current}, m.ID != id("d")
 		}
 		actions := NewController(0).failoverActions(s, View{LastHeartbeat: lastHeartbeat, At: 5})
 		got, _, _ := strings.Cut(strings.TrimPrefix(formatActions(s, actions), "promote members "), " for member")

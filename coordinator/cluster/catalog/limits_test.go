@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/consensus"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
@@ -23,7 +24,7 @@ func TestLargestCatalogFits(t *testing.T) {
 		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40),
 		clusterName: long(MaxText),
 		sharedConfig: sharedConfig{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64,
-			flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
+			flushEpoch: math.MaxUint64}, paused: true, clusterVersion: clusterversion.Current,
 	}
 	replicas := slices.Repeat([]topology.Replica{{Member: MaxMembers, IncarnationID: topology.MaxIncarnationID}},
 		maxListedReplicas/MaxMembers+1)

@@ -58,7 +58,7 @@ type State struct {
 	upstream   *Upstream
 	// peakDataNodes is the largest number of data nodes that a join has resulted in.
 	peakDataNodes uint32
-	// clusterVersion is the cluster version in force. See ClusterVersion.
+	// clusterVersion is the cluster version in force. See package clusterversion.
 	clusterVersion uint32
 }
 

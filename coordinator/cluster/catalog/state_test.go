@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
@@ -317,7 +318,7 @@ func TestTopology(t *testing.T) {
 			{Primary: 1, Epoch: 1, SinceEpoch: 1, InSync: topology.MemberSet{1}, MoveTarget: 2, MoveID: move},
 		},
 		Leader: 1, Voters: []topology.MemberNumber{1, 3}, LastIncarnationID: 3,
-		ReplicationFactor: topology.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
+		ReplicationFactor: topology.DefaultReplicationFactor, ClusterVersion: clusterversion.Current,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)

@@ -7,19 +7,10 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// ClusterVersion is the newest cluster version that this build supports. New clusters start at this version.
-//
-// The cluster version makes rolling upgrades safe. A release must increment ClusterVersion if it adds a catalog entry,
-// message or file format that the previous release cannot read. It may use the addition only once the new version is in
-// force (see topology.Topology.ClusterVersion). Only a change that keeps old and new nodes from sharing a cluster at
-// all raises wireVersion in package membership instead.
+// Package clusterversion describes the cluster version.
 //
 // Invariant: every member supports the version in force. A node without that support is refused when it joins or
 // restarts, and the leader raises the version only when all members support the next one. The version never decreases.
-const ClusterVersion = 1
-
-// minClusterVersion is the oldest cluster version that this build supports.
-const minClusterVersion = 1
 
 // supports reports whether the joining member supports the given cluster version.
 func supports(m *troupev1.CatalogMember, version uint32) bool {

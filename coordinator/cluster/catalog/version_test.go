@@ -1,10 +1,14 @@
 package catalog
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/actors/clusterversion"
+)
 
 // TestRollingUpgrade upgrades two members in turn to a release that also supports the next cluster version.
 func TestRollingUpgrade(t *testing.T) {
-	const current, next = ClusterVersion, ClusterVersion + 1
+	const current, next = clusterversion.Current, clusterversion.Current + 1
 	s, apply := bootstrapped(t, 1, "a", "b")
 	heartbeats := map[string]uint32{id("a"): current}
 	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {

@@ -38,6 +38,8 @@ type ClusterStatus struct {
 	// JoinCommand is the command line that adds a node to the cluster. It is empty if the node was started with
 	// --isolated.
 	JoinCommand string `json:"join_command"`
+	// ClusterVersion is the cluster version in force; see package clusterversion.
+	ClusterVersion uint32 `json:"cluster_version"`
 	// KeyPatterns lists the active key patterns.
 	KeyPatterns []string `json:"key_patterns"`
 	// Losses lists the data losses that no operator has acknowledged, oldest first.
@@ -286,7 +288,7 @@ type PeerLink struct {
 func StatusOf(topo *topology.Topology) *ClusterStatus {
 	st := &ClusterStatus{
 		ID: topo.ClusterID, Name: topo.ClusterName, Epoch: topo.Epoch, Self: topo.Self, Leader: topo.Leader,
-		Quorum: true, Placement: PlacementStatus{Hub: topo.Hub},
+		Quorum: true, Placement: PlacementStatus{Hub: topo.Hub}, ClusterVersion: topo.ClusterVersion,
 		Voters: append([]topology.MemberNumber{}, topo.Voters...),
 		Nodes:  make([]NodeStatus, len(topo.Members)), Shards: make([]ShardStatus, len(topo.Assignments)),
 		Moves: []MoveStatus{}, Splits: []SplitStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{},

@@ -87,8 +87,12 @@ var ErrGap = errors.New("the archive has a gap")
 // next, and for each range of next its plain operations; see Emit. Together they contain whole transactions.
 //
 // limit is in bytes, and applies separately to the objects, the operations and the transaction tables. If one of them
-// exceeds it, the error matches ErrMemoryLimit. Other errors are ErrGap, an *ObjectError, and those of the store.
+// exceeds it, the error matches ErrMemoryLimit. Other errors are ErrGap, an *ObjectError, those of the store, and
+// one for a point of a later release.
 func (a *Archive) Advance(ctx context.Context, c *Cursor, next *Manifest, limit int64) (*Cursor, [][]byte, error) {
+	if err := next.checkVersion(); err != nil {
+		return nil, nil, err
+	}
 	p, err := a.downloadChanges(ctx, c.Manifest, next, limit)
 	if err != nil {
 		return nil, nil, err

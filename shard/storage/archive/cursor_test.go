@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/archive"
@@ -99,5 +100,21 @@ func TestAdvanceRefuses(t *testing.T) {
 	next.Ranges[0].Since = next.Number
 	if _, _, err := f.archive.Advance(ctx, cursor, next, 1<<20); !errors.Is(err, archive.ErrGap) {
 		t.Errorf("after a gap: %v", err)
+	}
+}
+
+// TestLaterClusterVersionIsNotDamage matters because a standby reloads after damage, and a salvage skips it.
+func TestLaterClusterVersionIsNotDamage(t *testing.T) {
+	f, ctx := newFixture(t, 1), t.Context()
+	point := must(f.archive.Download(ctx, f.firstPoint(), archive.DownloadOptions{File: &memoryFile{}}))
+	next := f.round()
+	next.ClusterVersion = clusterversion.Current + 1
+	_, _, advanceErr := f.archive.Advance(ctx, must(point.Cursor(ctx)), next, 1<<20)
+	_, downloadErr := f.archive.Download(ctx, next, archive.DownloadOptions{File: &memoryFile{}, TolerateDamage: true})
+	_, verifyErr := f.archive.Verify(ctx, next.Repeated(), archive.VerifyOptions{})
+	for i, err := range []error{advanceErr, downloadErr, verifyErr} {
+		if err == nil || !strings.Contains(err.Error(), "later release") || errors.As(err, new(*archive.ObjectError)) {
+			t.Errorf("reader %d: %v", i, err)
+		}
 	}
 }

@@ -57,6 +57,9 @@ func (a *Archive) Download(ctx context.Context, m *Manifest, opts DownloadOption
 	if !m.IsPoint() {
 		return nil, ErrNoPoint
 	}
+	if err := m.checkVersion(); err != nil {
+		return nil, err
+	}
 	p := &Point{
 		Manifest: m, file: opts.File, memoryLimit: cmp.Or(opts.MemoryLimit, math.MaxInt64),
 		sections: make([][]storedSection, len(m.Ranges)), parts: map[blobPart]int64{},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clusterversion"
 	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -25,6 +26,9 @@ type Manifest struct {
 	Interval time.Duration `json:"interval"`
 	// RetentionPeriod is the owner's backup-retention, in nanoseconds.
 	RetentionPeriod time.Duration `json:"retention_period,omitzero"`
+	// ClusterVersion is the owner's cluster version. An earlier release refuses the manifest's data, but must be able
+	// to read the manifest itself, in order to find the points from before the upgrade.
+	ClusterVersion uint32 `json:"cluster_version"`
 
 	Owner Owner `json:"owner"`
 	// OwnedSince is the number of the manifest with which the owner began the archive or took it over.
@@ -137,12 +141,13 @@ type EventKind string
 
 // The kinds of Event.
 const (
-	GapEvent    EventKind = "gap"    // Some changes are not in the archive.
-	LossEvent   EventKind = "loss"   // The cluster has lost data.
-	OwnerEvent  EventKind = "owner"  // A cluster has begun writing to the archive.
-	ImportEvent EventKind = "import" // See Manifest.Loading.
-	DamageEvent EventKind = "damage" // See Repair.
-	FlushEvent  EventKind = "flush"  // A client has flushed or swapped databases, or deleted libraries.
+	GapEvent     EventKind = "gap"     // Some changes are not in the archive.
+	LossEvent    EventKind = "loss"    // The cluster has lost data.
+	OwnerEvent   EventKind = "owner"   // A cluster has begun writing to the archive.
+	ImportEvent  EventKind = "import"  // See Manifest.Loading.
+	DamageEvent  EventKind = "damage"  // See Repair.
+	FlushEvent   EventKind = "flush"   // A client has flushed or swapped databases, or deleted libraries.
+	UpgradeEvent EventKind = "upgrade" // Manifest.ClusterVersion has risen.
 )
 
 // HasBase reports whether the range has a base backup.
@@ -159,6 +164,7 @@ func (m *Manifest) Successor(now time.Time) *Manifest {
 		Stamp: Stamp{m.Number + 1, now}, Interval: m.Interval, Owner: m.Owner, OwnedSince: m.OwnedSince,
 		Takeovers: m.Takeovers, LastPoint: m.LastPoint, Retention: m.Retention, State: m.State,
 		PreviousEvents: m.PreviousEvents, ReadBack: m.ReadBack, Repair: m.Repair, RetentionPeriod: m.RetentionPeriod,
+		ClusterVersion: m.ClusterVersion,
 	}
 	if !now.After(m.Time) {
 		next.Time = m.Time.Add(time.Millisecond)
@@ -185,6 +191,15 @@ func (m *Manifest) Repeated() *Manifest {
 // IsPoint reports whether the manifest is a restore point.
 func (m *Manifest) IsPoint() bool {
 	return !m.Loading && !slices.ContainsFunc(m.Ranges, func(r Range) bool { return !r.HasBase() })
+}
+
+// checkVersion returns an error if the manifest's data may have the formats of a later release. That is not damage.
+func (m *Manifest) checkVersion() error {
+	if err := clusterversion.CheckReadable(m.ClusterVersion); err != nil {
+		return fmt.Errorf("cannot read the restore point: %w. Use the later release, or a point from before the "+
+			"upgrade", err)
+	}
+	return nil
 }
 
 // Covering returns the range that contains all slots in [first, first+slots), or nil if there is none. m may be nil.

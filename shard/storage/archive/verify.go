@@ -39,6 +39,9 @@ func (a *Archive) Verify(ctx context.Context, latest *Manifest, opts VerifyOptio
 	if oldest == 0 {
 		return 0, ErrNoPoint
 	}
+	if err := latest.checkVersion(); err != nil {
+		return 0, err
+	}
 	first, err := a.firstRetained(ctx, oldest)
 	if err != nil {
 		return 0, err

@@ -62,6 +62,7 @@ func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 	l.publishRetention(m)
 	l.recordOwner(v, m)
 	l.recordLosses(v, m)
+	l.recordVersion(v, m)
 	if last := l.own(v); m.Loading && last != nil && !last.Loading {
 		addEvent(m, archive.ImportEvent, "An import or a restore began to replace the keys")
 	}
@@ -103,6 +104,16 @@ func (l *Leader) recordLosses(v View, m *archive.Manifest) {
 				m.Events[len(m.Events)-1].RestoreTo = last.LastPoint.Time
 			}
 		}
+	}
+}
+
+// recordVersion sets the cluster version, and adds an event if it has risen. It uses the current topology, because the
+// nodes may have begun to use a new format since the round started.
+func (l *Leader) recordVersion(v View, m *archive.Manifest) {
+	m.ClusterVersion = v.Topology.ClusterVersion
+	if last := l.own(v); last != nil && m.ClusterVersion > last.ClusterVersion {
+		addEvent(m, archive.UpgradeEvent, "An upgrade raised the cluster version to %d", m.ClusterVersion)
+		m.Events[len(m.Events)-1].RestoreTo = last.LastPoint.Time
 	}
 }
 
