@@ -100,6 +100,8 @@ type TestHooks struct {
 	WrapSagas func(session.Sagas) session.Sagas
 	// CPUTime, if not nil, returns the time that the node has used of a simulated machine with one core.
 	CPUTime func() time.Duration
+	// OnTopology, if not nil, receives each topology before the node applies it.
+	OnTopology func(*topology.Topology)
 	// SharedLoops is passed to the portable driver; see eventloop.Options.
 	SharedLoops bool
 	// The remaining hooks, if not nil, can stall one part of a node by blocking. Only the portable driver calls those

@@ -221,6 +221,9 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	if n.test.BeforeTopology != nil {
 		n.test.BeforeTopology()
 	}
+	if n.test.OnTopology != nil {
+		n.test.OnTopology(topo)
+	}
 	m, before := n.member(), n.Coordinator.Shards.Topology.Load()
 	var replicas shardtable.Replicas
 	if m != nil {

@@ -24,6 +24,9 @@ func (cfg *Config) readTestEnvironment() error {
 	if os.Getenv("TROUPE_TEST_NEXT_VERSION") != "" {
 		h.simulateNextVersion()
 	}
+	if nextFormat != nil {
+		h.OnTopology = nextFormat.observe
+	}
 	if os.Getenv("TROUPE_TEST_PANIC") != "" {
 		h.Commands = append(h.Commands, panicCommand)
 	}

@@ -112,6 +112,8 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.patch()
 	case opRename:
 		return imp.rename()
+	case opRehearsal:
+		return imp.applyRehearsed()
 	case opExpire:
 		return imp.expire()
 	case opOpen:

@@ -60,6 +60,10 @@ func (op *Op) Parse(ops []byte) (n int) {
 		op.Scope, op.Payload = OnDefinitions, in.byteString()
 	case opStandbyPosition:
 		op.Scope, op.Payload = OnStandbyPosition, in.byteString()
+	case opRehearsal:
+		if op.Parse(in.rehearsed()) == 0 {
+			in.fail()
+		}
 	default:
 		op.Scope = OnOpenValue
 		in.skipValueArguments(code)

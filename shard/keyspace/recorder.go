@@ -321,8 +321,9 @@ func (r *Recorder) Renamed(from, to *Key) {
 		return
 	}
 	r.writePending()
+	start := len(r.ops)
 	r.appendHeader(opRename, from)
-	r.ops = appendText(append(r.ops, to.DB), to.Name)
+	r.ops = rehearse(appendText(append(r.ops, to.DB), to.Name), start)
 }
 
 // objectChanges returns the pending changes to the key's large value, or nil if the whole value will be written.
