@@ -49,6 +49,7 @@ func TestConsoleConfirmsIrreversibleCommands(t *testing.T) {
 	if first := page.eval(`document.querySelector("#banner .button").innerText`); first != "Inspect "+victim.name {
 		t.Errorf("the banner's first button is %q", first)
 	}
+	page.awaitText(`#banner a[href$="monitoring.md#shards_unavailable"]`, "Runbook")
 	if memberOf(a.mustStatus(), victim.name) == nil {
 		t.Error("the node was removed")
 	}

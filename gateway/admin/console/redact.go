@@ -63,7 +63,7 @@ func redactView(scope acl.Scope, text []byte) []byte {
 
 func redactFinding(scope acl.Scope, f *health.Finding) {
 	if f.Key != "" && !scope.MayRead([]byte(f.Key)) {
-		*f = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary,
+		*f = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary, Runbook: f.Runbook,
 			Detail: "The key is hidden, because your user may not read it."}
 	} else if f.Name == "import" { // the detail may quote a key or a command from the source
 		f.Detail = "Details are shown only to users who may read all keys."

@@ -207,8 +207,8 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	if reason := w.cfg.Loading.Err(); reason != "" && v.Findings[0].Level == health.Unused {
 		// A node that has not joined knows nothing about the cluster, which must not look as if it were empty.
 		v.Findings[0] = health.Finding{
-			Name: "loading", Level: health.Critical, Summary: "This node is not serving yet.",
-			Detail: strings.TrimPrefix(string(reason), "LOADING "),
+			Name: "node_waiting", Level: health.Critical, Summary: "This node is not serving yet.",
+			Detail: strings.TrimPrefix(string(reason), "LOADING "), Runbook: health.RunbookURL("node_waiting"),
 		}
 	}
 	return v

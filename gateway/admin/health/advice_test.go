@@ -275,6 +275,10 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		text := ""
 		for _, f := range Evaluate(c) {
 			text += string(f.Level) + ": " + f.Summary + " " + f.Advice() + "\n"
+			linked := strings.HasSuffix(f.Advice(), "/docs/operating/monitoring.md#"+f.Name)
+			if linked == (f.Level == OK || f.Level == Unused) {
+				t.Errorf("%s: a finding of level %s has the runbook %q", name, f.Level, f.Runbook)
+			}
 		}
 		for _, want := range tc.want {
 			if !strings.Contains(text, want) {

@@ -40,7 +40,12 @@ type Finding struct {
 	Reasons []string `json:"reasons,omitempty"`
 	// Nodes holds the names of the nodes that the finding is about. It is empty for a cluster-wide finding.
 	Nodes []string `json:"nodes,omitempty"`
+	// Runbook is the address of the procedure for an alert. It is empty if the finding is not a problem.
+	Runbook string `json:"runbook_url,omitempty"`
 }
+
+// RunbookURL returns the address of the procedure for the alert with the given name.
+func RunbookURL(name string) string { return suggest.GuidesURL + "monitoring.md#" + name }
 
 // Action is a command that a finding suggests.
 type Action struct {
@@ -50,11 +55,14 @@ type Action struct {
 	Shell string `json:"shell"`
 }
 
-// Advice returns the finding's detail, followed by one line for each action.
+// Advice returns the finding's detail, followed by one line for each action and one for the runbook.
 func (f *Finding) Advice() string {
 	text := f.Detail
 	for _, a := range f.Actions {
 		text += fmt.Sprintf("\n%s: `%s`.", a.Label, a.Shell)
+	}
+	if f.Runbook != "" {
+		text += "\nRunbook: " + f.Runbook
 	}
 	return text
 }
@@ -75,6 +83,9 @@ func Evaluate(c *Cluster) []Finding {
 	var findings []Finding
 	for _, check := range checks {
 		if f := check(c); f != nil {
+			if f.Level == Warn || f.Level == Critical {
+				f.Runbook = RunbookURL(f.Name)
+			}
 			if f.Level == Warn && c.silenced(f.Name) {
 				f.Level = Silenced
 			}

@@ -11,11 +11,8 @@ import (
 // severities maps finding levels to the severity labels that Alertmanager routes conventionally use.
 var severities = map[health.Level]string{health.Warn: "warning", health.Critical: "critical"}
 
-// runbookURL is the page that has a section for each of the cluster's alerts.
-const runbookURL = suggest.GuidesURL + "monitoring.md"
-
-// rule is a Prometheus alerting rule. section is the anchor of its advice at runbookURL.
-type rule struct{ name, query, duration, severity, summary, action, section string }
+// rule is a Prometheus alerting rule. runbook is the address of its procedure.
+type rule struct{ name, query, duration, severity, summary, action, runbook string }
 
 // Parts of the rules' queries.
 const (
@@ -45,7 +42,7 @@ func listNodes(query, label string, matching ...string) string {
 var rules = []rule{
 	{
 		name: "TroupeAlert", query: `max by (job, name, severity) (troupe_alert) == 1`,
-		duration: "0s", severity: "{{ $labels.severity }}", section: "{{ $labels.name }}",
+		duration: "0s", severity: "{{ $labels.severity }}", runbook: health.RunbookURL("{{ $labels.name }}"),
 		summary: "{{ $labels.job }} has raised the alert {{ $labels.name }}." +
 			listNodes("troupe_alert_node", "node_name", "job", "name"),
 		action: "Run `troupe cluster status --host HOST --port PORT` or open the console of any node to see the " +
@@ -53,21 +50,21 @@ var rules = []rule{
 	},
 	{
 		name: "TroupeNodeDown", query: `up == 0 and on (job, instance) max_over_time(troupe_build_info[1d])`,
-		duration: "1m", severity: "warning", section: "node_down",
+		duration: "1m", severity: "warning", runbook: health.RunbookURL("node_down"),
 		summary: "Prometheus cannot scrape {{ $labels.instance }}.",
 		action: "Run `troupe cluster status --host HOST --port PORT` against another node. It says whether the keys " +
 			"are available, and whether to restart the node.",
 	},
 	{
 		name: "TroupeClusterDown", query: `max by (job) (up) == 0 and on (job) max_over_time(troupe_build_info[1d])`,
-		duration: "1m", severity: "critical", section: "prometheus-and-grafana",
+		duration: "1m", severity: "critical", runbook: suggest.GuidesURL + "backup.md#restart-the-whole-cluster",
 		summary: "Prometheus cannot scrape any node of {{ $labels.job }}.",
 		action: "Start the nodes that have a --dir, in any order. Before you start any others, run `troupe cluster " +
 			"status --host HOST --port PORT`. If no node has a --dir, first start the one with the newest dump.rdb.",
 	},
 	{
 		name: "TroupeKeysUnavailable", query: `count by (job) (` + cannotServe + `) unless on (job) ` + outageAlerts,
-		duration: "30s", severity: "critical", section: "shards_unavailable",
+		duration: "30s", severity: "critical", runbook: health.RunbookURL("shards_unavailable"),
 		summary: "{{ $labels.job }} cannot serve some keys." + listNodes(cannotServe, "instance", "job"),
 		action: "Run `troupe cluster status --host HOST --port PORT`, which says whether to restart or remove each " +
 			"node.",
@@ -75,13 +72,13 @@ var rules = []rule{
 	{
 		name:     "TroupeDiskAlmostFull",
 		query:    `troupe_disk_used_ratio > 0.95 unless on (job) troupe_alert{name="disk_full"}`,
-		duration: "1m", severity: "critical", section: "disk",
+		duration: "1m", severity: "critical", runbook: health.RunbookURL("disk"),
 		summary: "The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full.",
 		action:  "Free up space or add a node. A node with a full disk gives up its shards or refuses writes.",
 	},
 	{
 		name: "TroupeCertificateExpiring", query: `min by (job) (` + expiresSoon + `)`,
-		duration: "0s", severity: "critical", section: "certificate",
+		duration: "0s", severity: "critical", runbook: health.RunbookURL("certificate"),
 		summary: "A certificate of {{ $labels.job }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}" +
 			"{{ else }}has expired{{ end }}." + listNodes(expiresSoon, "instance", "job"),
 		action: "Run `troupe cluster status --host HOST --port PORT`, which names the file to renew.",
@@ -90,13 +87,13 @@ var rules = []rule{
 		name: "TroupeBackupStale", // The threshold is twice the longest backup-interval.
 		query: `min by (job) (troupe_backup_point_age_seconds) > 7200 ` +
 			`unless on (job) troupe_standby_enabled == 1`,
-		duration: "0s", severity: "critical", section: "backup_behind",
+		duration: "0s", severity: "critical", runbook: health.RunbookURL("backup_behind"),
 		summary: "{{ $labels.job }} has taken no restore point for {{ $value | humanizeDuration }}.",
 		action:  "Run `troupe cluster status --host HOST --port PORT`, which says why backups have stopped.",
 	},
 	{
 		name: "TroupeStandbyStale", query: `min by (job) (troupe_standby_lag_seconds) > 7200`,
-		duration: "0s", severity: "critical", section: "standby_behind",
+		duration: "0s", severity: "critical", runbook: health.RunbookURL("standby_behind"),
 		summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind.",
 		action:  "Run `troupe standby status --host HOST --port PORT`, which says why it gets no restore points.",
 	},
@@ -108,7 +105,7 @@ func Rules(w io.Writer) error {
 	for _, r := range rules {
 		text += fmt.Sprintf("  - alert: %s\n    expr: %q\n    for: %s\n    labels:\n      severity: %q\n"+
 			"    annotations:\n      summary: %q\n      description: %q\n      runbook_url: %q\n",
-			r.name, r.query, r.duration, r.severity, r.summary, r.action, runbookURL+"#"+r.section)
+			r.name, r.query, r.duration, r.severity, r.summary, r.action, r.runbook)
 	}
 	_, err := io.WriteString(w, text)
 	return err

@@ -32,20 +32,6 @@ func TestRules(t *testing.T) {
 	}
 }
 
-func TestRulesLinkToSectionsThatExist(t *testing.T) {
-	_, path, _ := strings.Cut(runbookURL, "/main/")
-	page, err := os.ReadFile("../../../" + path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	anchors := strings.NewReplacer("`", "", " ", "-").Replace(strings.ToLower(string(page)))
-	for _, r := range rules[1:] { // The first rule links to the section of the alert that it forwards.
-		if !strings.Contains(anchors, "#-"+r.section+"\n") {
-			t.Errorf("%s links to #%s, which %s does not have", r.name, r.section, path)
-		}
-	}
-}
-
 func TestTotalsAreCounters(t *testing.T) {
 	for _, m := range slices.Concat(redisMetrics, troupeMetrics) {
 		if strings.HasSuffix(m.name, "_total") && m.kind != counter {

@@ -27,7 +27,7 @@ groups:
     annotations:
       summary: "Prometheus cannot scrape any node of {{ $labels.job }}."
       description: "Start the nodes that have a --dir, in any order. Before you start any others, run `troupe cluster status --host HOST --port PORT`. If no node has a --dir, first start the one with the newest dump.rdb."
-      runbook_url: "https://github.com/troupedb/troupe/blob/main/docs/operating/monitoring.md#prometheus-and-grafana"
+      runbook_url: "https://github.com/troupedb/troupe/blob/main/docs/operating/backup.md#restart-the-whole-cluster"
   - alert: TroupeKeysUnavailable
     expr: "count by (job) (redis_cluster_state == 0 and on (job, instance) troupe_build_info) unless on (job) troupe_alert{severity=\"critical\", name=~\"no_quorum|shards_unavailable|node_stalled|node_waiting\"}"
     for: 30s

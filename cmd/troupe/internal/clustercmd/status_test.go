@@ -43,7 +43,8 @@ func TestNodeTableExplainsReplicas(t *testing.T) {
 const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its shards wait " +
 	"without a time limit. Its data has no replica and is not on disk, so restarting or removing it empties its " +
 	"1 shard.\n" +
-	"Remove node-3 and lose all keys in its 1 shard: `troupe cluster remove node-3`.\n\n" +
+	"Remove node-3 and lose all keys in its 1 shard: `troupe cluster remove node-3`.\n" +
+	"Runbook: https://github.com/troupedb/troupe/blob/main/docs/operating/monitoring.md#shards_unavailable\n\n" +
 	"NODE    ADDRESS        ZONE  SHARDS  KEYS       MEMORY       STATE\n" +
 	"node-1  10.0.0.1:6379  b     2       1,234,567  25% of 4 GB  up, this node\n" +
 	"node-2  10.0.0.2:6380  c     1       10         -            leaving for 60 min\n" +

@@ -58,12 +58,13 @@ async function silenceAlert(name, seconds) {
 }
 
 export function FindingActions({ finding }) {
-  const { name, level, actions = [], nodes = [], key } = finding, silenced = level == 'silenced'
+  const { name, level, actions = [], nodes = [], key, runbook_url: runbook } = finding, silenced = level == 'silenced'
   // Looking at the nodes is always safe, so it comes before the actions, some of which lose data.
   return html`
     <div class="actions">
       ${nodes.slice(0, MAX_LINKED_NODES).map(node => html`
         <a class="button safe" href=${nodeURL(node)}>Inspect ${node}</a>`)}
+      ${runbook && html`<a class="button safe" href=${runbook} target="_blank" rel="noreferrer">Runbook</a>`}
       ${actions.map(({ label, redis }) => html`<${CommandButton} command=${redis}>${label}<//><code>${redis}</code>`)}
       ${key && !PATTERN_ALERTS.includes(name) && html`
         <a class="button safe" href=${'#keys/' + encodeURIComponent(key)}>Open key</a>`}
