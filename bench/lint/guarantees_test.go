@@ -22,8 +22,9 @@ func testsAndScenarios(t *testing.T) map[string]bool {
 				if n.Recv == nil && strings.HasPrefix(n.Name.Name, "Test") {
 					names[n.Name.Name] = true
 				}
-			case *ast.CallExpr: // directed builds a scenario from its name.
-				if f, ok := n.Fun.(*ast.Ident); ok && f.Name == "directed" && !s.isTest() {
+			case *ast.CallExpr: // These functions build a scenario from its name.
+				f, ok := n.Fun.(*ast.Ident)
+				if ok && (f.Name == "directed" || f.Name == "systemOfRecord") && !s.isTest() {
 					names[strings.Trim(n.Args[0].(*ast.BasicLit).Value, `"`)] = true
 				}
 			case *ast.KeyValueExpr:

@@ -116,7 +116,7 @@ var seriesScenarios = withWorkloads(moduleScenarios, "series-", history.SeriesWo
 
 var moduleScenarios = withWorkloads(
 	slices.Concat(denseScenarios, hotScenarios, gatherScenarios, slowScenarios, starvedScenarios, restartScenarios,
-		fullScenarios),
+		fullScenarios, recordScenarios),
 	"modules-", history.ModuleWorkloads(),
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
 	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")

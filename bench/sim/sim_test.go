@@ -81,7 +81,7 @@ var beforeMerge = []string{
 	// Disks and power failures
 	"bad-disk", "unsynced-crashes", "partial-power-loss", "power-loss-after-failovers", "power-loss-during-checkpoints",
 	"restarts-during-checkpoints", "checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory",
-	"damage-and-power-loss",
+	"damage-and-power-loss", "record-short-journal-after-stop",
 	// Slow disks and nodes
 	"slow-syncs", "hung-disks",
 	// Full nodes

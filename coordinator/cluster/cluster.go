@@ -234,6 +234,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindCheckName, c.net.handleCheckName)
 	t.HandleRequest(kindTakeOver, c.leader.handleTakeOver)
 	t.HandleRequest(kindPortCheck, c.proposer.handlePortCheck)
+	t.HandleRequest(kindDurableOffset, c.proposer.handleDurableOffset)
 	t.HandleRequest(kindSeal, c.sealer.handleSeal)
 	t.HandleRequest(kindReport, c.reports.handleRequest)
 	t.HandleRequest(kindResume, c.reports.handleResume)

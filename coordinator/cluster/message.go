@@ -38,6 +38,7 @@ const (
 	kindPortCheck     // request from the leader: a troupev1.PortCheck
 	kindUnreadable    // member to leader: the sender has restarted, but cannot load its data
 	kindLoading       // member to leader: a troupev1.LoadProgress
+	kindDurableOffset // request from the leader: return the journal's durable offset as a troupev1.CatalogPosition
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.

@@ -131,6 +131,9 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 		return catalog.Result{Refused: refused}, nil
 	}
 	prerequisite, screened := p.reports.screenProposal(e)
+	if e.GetStop().GetConfirm() {
+		prerequisite = p.currentOffsetsEntry(ctx)
+	}
 	if prerequisite != nil {
 		refused, err := p.proposePrerequisite(ctx, prerequisite, e.GetRemove() != nil)
 		if err != nil || refused != catalog.Accepted {
@@ -152,8 +155,8 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 	return p.appendToLog(ctx, e)
 }
 
-// proposePrerequisite proposes the entry that must precede a join or a removal. It returns the reason, if any, why the
-// join or removal must not be proposed yet.
+// proposePrerequisite proposes the entry that must precede another, such as a join or a removal. It returns the reason,
+// if any, why the other entry must not be proposed yet.
 func (p *proposer) proposePrerequisite(ctx context.Context, e *catalog.Entry, removal bool) (catalog.Refusal, error) {
 	var r catalog.Result
 	var err error

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 const (
@@ -18,6 +21,8 @@ const (
 	stopConfirmTimeout = 10 * time.Second
 	// leaderStopDelay is how long the leader outlasts the last confirmation, so that its followers learn of the commit.
 	leaderStopDelay = 300 * time.Millisecond
+	// offsetTimeout is how long the leader waits for a member's durable offset. It is well below proposeTimeout.
+	offsetTimeout = time.Second
 )
 
 // StopCluster orders all members that are not down, including this node, to stop without handoffs. It returns once the
@@ -87,4 +92,55 @@ func (c *Cluster) awaitStopConfirmations(ctx context.Context, epoch uint64) *top
 		})
 	})
 	return topo
+}
+
+// currentOffsetsEntry asks the members for their durable offsets, and returns the entry that records them, or nil if
+// none has advanced. The leader commits it before each confirmation of a stop. Under appendfsync always, the offsets
+// then cover every write that the confirming node has acknowledged, which those in heartbeats may not. A journal that
+// returns without one of those writes is thereby recognized, although no replica has kept running.
+func (p *proposer) currentOffsetsEntry(ctx context.Context) (e *catalog.Entry) {
+	ctx, cancel := context.WithTimeout(ctx, offsetTimeout)
+	defer cancel()
+	members := p.store.topology().Members
+	offsets := make([]catalog.LogPosition, len(members))
+	var wg sync.WaitGroup
+	for i := range members {
+		if m := &members[i]; m.DiskID != 0 && m.State != topology.Down {
+			wg.Go(func() { offsets[i] = p.durableOffsetOf(ctx, m) })
+		}
+	}
+	wg.Wait()
+	p.store.read(func(s *catalog.State) { e = s.NewDurableOffsets(offsets) })
+	return e
+}
+
+// durableOffsetOf returns the zero value if m does not respond, because a failed node must not prevent a stop.
+func (p *proposer) durableOffsetOf(ctx context.Context, m *topology.Member) catalog.LogPosition {
+	if m.ID == p.store.selfID {
+		return p.ownDurableOffset()
+	}
+	var r troupev1.CatalogPosition
+	b, err := p.net.transport.Request(ctx, p.net.actorAddr(m), kindDurableOffset, nil)
+	if err != nil || troupev1.Decode(b, &r) != nil || r.GetIncarnationId() != uint32(m.IncarnationID) {
+		p.opts.Logger.Warn("stopping the cluster without the final length of a node's journal", "node", m.Name)
+		return catalog.LogPosition{}
+	}
+	return catalog.LogPosition{IncarnationID: m.IncarnationID, Position: r.GetPosition()}
+}
+
+// ownDurableOffset returns the zero value unless this node is serving as its member's current incarnation.
+func (p *proposer) ownDurableOffset() catalog.LogPosition {
+	node := p.self.serving.Load()
+	m, ok := p.store.selfMember()
+	if node == nil || !ok || m.Incarnation != p.self.incarnation {
+		return catalog.LogPosition{}
+	}
+	return catalog.LogPosition{IncarnationID: m.IncarnationID, Position: node.DurableOffset()}
+}
+
+// handleDurableOffset responds to a query from durableOffsetOf.
+func (p *proposer) handleDurableOffset(context.Context, transport.From, []byte) ([]byte, error) {
+	own := p.ownDurableOffset()
+	response := &troupev1.CatalogPosition{IncarnationId: uint32(own.IncarnationID), Position: own.Position}
+	return troupev1.Encode(response), nil
 }

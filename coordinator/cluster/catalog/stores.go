@@ -84,15 +84,26 @@ func (s *State) resumedFromAfterJoin(m *Member, e *troupev1.CatalogJoin) LogPosi
 	return LogPosition{m.IncarnationID, e.GetPosition()}
 }
 
-// DurableOffsetsEntry returns an entry with the durable offsets that members have reported since the catalog last
-// recorded theirs, or nil if there are none. It also returns nil for a single member, whose catalog would be restored
-// together with its journal.
+// DurableOffsetsEntry returns the result of NewDurableOffsets for the offsets in the members' last heartbeats.
 func (s *State) DurableOffsetsEntry(v View) *Entry {
 	var offsets []LogPosition
 	for i := range s.members {
 		m := &s.members[i]
 		if offset := v.lastHeartbeat(m).DurableOffset; offset > m.durableOffset {
 			offsets = append(offsets, LogPosition{m.IncarnationID, offset})
+		}
+	}
+	return s.NewDurableOffsets(offsets)
+}
+
+// NewDurableOffsets returns an entry with those of the reported offsets that exceed the recorded ones, or nil if there
+// are none. It also returns nil for a single member, whose catalog would be restored together with its journal.
+func (s *State) NewDurableOffsets(reported []LogPosition) *Entry {
+	var offsets []LogPosition
+	for _, offset := range reported {
+		m := s.find(func(m *Member) bool { return m.IncarnationID == offset.IncarnationID })
+		if m != nil && offset.Position > m.durableOffset {
+			offsets = append(offsets, offset)
 		}
 	}
 	if len(offsets) == 0 || len(s.members) == 1 {
