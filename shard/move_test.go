@@ -53,7 +53,7 @@ func newShardFixture(t testing.TB, seed uint64, options ...func(*engine.Options)
 	m.target = enginetest.New(t, shard.Commands())
 	m.target.Engine = engine.New(engine.Options{
 		Slots: slot.Count, Seed: 99, Handlers: engine.Handlers(m.target.Table, shard.Commands()),
-		Effects: noEffects{}, Config: m.target.Config,
+		Effects: noEffects{}, Config: m.target.Config, Clock: func() int64 { return m.target.Now },
 	})
 	m.target.Engine.SetCoordinators(0, enginetest.Coordinators{})
 	m.target.Engine.Close()

@@ -91,3 +91,31 @@ func TestClockSetBackAndForth(t *testing.T) {
 	h.Engine.Tick(h.Now)
 	h.Expect("PTTL k", ":9900")
 }
+
+// TestClockSetBackWhileCommandWaits gives a shard the time of a request that has waited since before the shard arrived,
+// and before the node's clock was set back. No key may expire early.
+func TestClockSetBackWhileCommandWaits(t *testing.T) {
+	// Each case has the errors of the clock at the request, at the shard's arrival, and at later ticks.
+	for name, skews := range map[string][]int64{
+		"during the move":            {0, -20_000},
+		"corrected during the move":  {3600_000, 0},
+		"corrected after the move":   {3600_000, 3600_000, 0},
+		"corrected in several steps": {120_000, 120_000, 80_000, 40_000, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newShardFixture(t, 1)
+			m.source.Do("SET k v PX 10000")
+			requestedAt := m.source.Now + skews[0]
+			m.begin()
+			m.skew = skews[1]
+			m.finish()
+			for _, skew := range skews[2:] {
+				m.target.Now = m.source.Now + skew
+				m.target.Engine.Tick(m.target.Now)
+			}
+			m.target.Engine.Advance(requestedAt)
+			m.target.Engine.Follow(requestedAt, requestedAt)
+			m.target.Expect("PTTL k", ":10000")
+		})
+	}
+}

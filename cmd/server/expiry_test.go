@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -14,7 +16,8 @@ import (
 // time budget allows. If a tick made only one pass over each shard, it would handle just 4,000 keys a second.
 func TestTickUsesItsWholeBudget(t *testing.T) {
 	t.Parallel()
-	nodes, clients := startStaticCluster(t, 1, 2, false)
+	sim := clock.NewSimulated("boot")
+	nodes, clients := startStaticCluster(t, 1, 2, false, func(cfg *server.Config) { cfg.Clock = sim.Clock() })
 	c := clients[0]
 	const fill = "for i = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('SADD', 'set', 'm' .. i) redis.call('SET', i, i, " +
 		"'EX', 1000) end return 'OK'"
@@ -22,7 +25,10 @@ func TestTickUsesItsWholeBudget(t *testing.T) {
 		expect(t, c, "OK", "EVAL", fill, 0, batch*1000)
 	}
 	expect(t, c, "1", "UNLINK", "set")
-	nodes[0].Coordinator.Shards.Tick(time.Now().Add(time.Hour).UnixMilli(), longTimeout)
+	sim.Pause() // The node's own ticks must not share the work.
+	defer sim.Resume()
+	sim.SetOffset(time.Hour)
+	nodes[0].Coordinator.Shards.Tick(sim.Clock().UnixMilli(), longTimeout)
 	if got := fmt.Sprint(infoInt(t, c, "expired_keys"), infoInt(t, c, "lazyfree_pending_objects")); got != "20000 0" {
 		t.Errorf("expired keys and pending lazy frees: got %s, want 20000 0", got)
 	}

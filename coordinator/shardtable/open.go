@@ -69,11 +69,15 @@ func (tb *Table) grow(topo *topology.Topology) error {
 // newEngine returns the engine for the table's next shard.
 func (tb *Table) newEngine(first, count int, closed bool) *engine.Engine {
 	index := len(tb.All())
+	var now func() int64
+	if tb.opts.Clock != nil {
+		now = tb.opts.Clock.UnixMilli
+	}
 	e := engine.New(engine.Options{
 		FirstSlot: first, Slots: count, Seed: tb.opts.Seed + uint64(index), Closed: closed, Config: tb.Config(),
 		Handlers: tb.opts.Handlers, Makers: shard.Makers(), Shadow: tb.newShadow(),
 		Changelog: tb.opts.Log.Shard(index), Effects: tb.effects, Tracking: tb.Tracking,
-		Memory: &tb.Memory.Memory, Counters: tb.Counters,
+		Memory: &tb.Memory.Memory, Counters: tb.Counters, Clock: now,
 		Indexer: tb.Search, Versions: &tb.Search.Versions, Number: index,
 	})
 	tb.Keys.Register(index, e)

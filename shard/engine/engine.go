@@ -100,6 +100,8 @@ type Options struct {
 	Shadow           Shadow           // nil except in tests
 	Tracking         *Tracking        // nil disables client-side caching
 	Changelog        *changelog.Shard // nil if the node has no log
+	// Clock reads the node's clock in Unix milliseconds. It limits the times in requests, unless it is nil.
+	Clock func() int64
 	// Closed creates the shard in the closed state. It does not serve until Open is called.
 	Closed bool
 	Memory *Memory // the node's memory accounting; optional
@@ -117,6 +119,7 @@ func New(opts Options) *Engine {
 		KS:         keyspace.New(opts.FirstSlot, opts.Slots, opts.Seed),
 		assignment: assignment{epoch: 1, closed: opts.Closed},
 		stamps:     stamps.New(),
+		clock:      shardClock{read: opts.Clock},
 		cfg:        opts.Config,
 		handlers:   opts.Handlers,
 		rand:       rng.New(opts.Seed),

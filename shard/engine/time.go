@@ -31,23 +31,36 @@ const (
 // shardClock tracks the offset between the node's clock and the shard's time, which is stored in the keyspace. All
 // times are in Unix milliseconds.
 type shardClock struct {
-	offset   int64 // the shard's time minus the node's clock
-	lastTick int64 // time of the last Tick, by the node's clock
+	offset   int64        // the shard's time minus the node's clock
+	lastTick int64        // time of the last Tick, by the node's clock
+	read     func() int64 // see Options.Clock
 }
 
-// advance updates the shard's time from the node's clock.
+// current returns now, or the node's clock if that has been set back since now was read. A request keeps its reading
+// while it waits, and the shard's time could never return from it.
+func (c *shardClock) current(now int64) int64 {
+	if c.read == nil {
+		return now
+	}
+	return min(now, c.read())
+}
+
+// advance updates the shard's time from the node's clock. Most calls find that the millisecond has not changed.
 func (c *shardClock) advance(ks *keyspace.Keyspace, now int64) {
+	if now+c.offset <= ks.Now() {
+		return
+	}
 	if c.offset > clockResetThreshold/2 && now > c.lastTick+maxTickInterval {
 		// Either now was read before the clock was set back, or the clock was adjusted again; wait for the next Tick.
 		return
 	}
-	ks.Advance(now + c.offset)
+	ks.Advance(c.current(now) + c.offset)
 }
 
 // follow advances the shard's time to that of a call. It returns false, and does nothing, if the call's time is too far
 // ahead of the node's clock.
 func (c *shardClock) follow(ks *keyspace.Keyspace, callTime, now int64) bool {
-	if callTime > max(ks.Now(), now+c.offset+maxCallLead) {
+	if callTime > ks.Now() && callTime > c.current(now)+c.offset+maxCallLead {
 		return false
 	}
 	ks.Advance(callTime)
