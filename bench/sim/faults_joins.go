@@ -66,16 +66,34 @@ func blackoutAfterStop(c *cluster) {
 	c.expectRollback()
 }
 
-// blackoutOfOneAfterAnother cuts the power of one machine after another, up to a second and a half apart. The cluster
-// may report no loss other than a rollback of all nodes.
+// minFailoverAfterPowerLoss is less than the time that it takes to fail over a machine that has become unreachable.
+const minFailoverAfterPowerLoss = 400 * time.Millisecond
+
+// blackoutOfOneAfterAnother cuts the power of five machines, one after another. The cluster may report no loss other
+// than a rollback of all nodes.
+//
+// That is promised only while there is a recovery point, and a failover to a replica that is newer than the point voids
+// it. If the first failover may have led to new replicas, the second machine therefore either runs until a point covers
+// them, or is not failed over because the quorum ends first.
 func blackoutOfOneAfterAnother(c *cluster) {
 	if _, ok := c.layoutAtRecoveryPoint(); !ok {
 		return
 	}
-	began := time.Now()
-	for _, m := range c.shuffled() {
-		c.cutPower(m)
-		time.Sleep(c.between(0, 1500*time.Millisecond))
+	const maxGap = 1500 * time.Millisecond
+	began, nodes, secondGap := time.Now(), c.shuffled(), maxGap
+	c.staggered(c.cutPower, maxGap)(nodes[0])
+	switch {
+	case time.Since(began) < minFailoverAfterPowerLoss:
+	case c.random.IntN(2) == 0:
+		secondGap = minFailoverAfterPowerLoss
+	default:
+		c.awaitReplacement(nodes[0])
+		c.awaitRecoveryPoint()
+		began = time.Now()
+	}
+	c.staggered(c.cutPower, secondGap)(nodes[1])
+	for _, m := range nodes[2:] {
+		c.staggered(c.cutPower, maxGap)(m)
 	}
 	c.cutRemainingPower(began)
 	c.restartStopped()
@@ -86,6 +104,24 @@ func blackoutOfOneAfterAnother(c *cluster) {
 	if l, ok := c.currentLayout(); ok && slices.ContainsFunc(l.status.Losses, isPartial) {
 		c.journal.fail(fmt.Errorf("single nodes have lost data: %+v", l.status.Losses))
 	}
+}
+
+// awaitReplacement waits until a node is marked down, and all shards have their replicas on other nodes.
+func (c *cluster) awaitReplacement(failed *machine) {
+	c.retry(fmt.Sprint(failed, " to be replaced"), func() error {
+		status, err := c.status(c.running()[0])
+		if err != nil {
+			return err
+		}
+		node := layout{status: status}.node(failed)
+		needsRepair := func(s control.ShardStatus) bool {
+			return !s.Up || s.UnderReplicated || len(s.Syncing) > 0 || slices.Contains(s.InSync, node.Number)
+		}
+		if node.State == "up" || slices.ContainsFunc(status.Shards, needsRepair) {
+			return fmt.Errorf("it is %s, and the shards are %+v", node.State, status.Shards)
+		}
+		return nil
+	})
 }
 
 // restartReplicaLast starts all stopped machines in a random order, and replica only seconds after the others.

@@ -140,6 +140,13 @@ func (c *cluster) failOverThenCutAllPower() (first *machine, ok bool) {
 func (c *cluster) layoutAtRecoveryPoint() (l layout, ok bool) {
 	c.rebalance()
 	time.Sleep(3 * time.Second)
+	c.awaitRecoveryPoint()
+	time.Sleep(c.between(0, 200*time.Millisecond))
+	return c.currentLayout()
+}
+
+// awaitRecoveryPoint waits until the cluster has taken a new recovery point.
+func (c *cluster) awaitRecoveryPoint() {
 	writer := c.connect(c.dataNodes()[0])
 	defer writer.close()
 	for _, command := range [][]string{{"SET", "durable", "1"}, {"WAITAOF", "1", "0", "0"}} {
@@ -147,8 +154,6 @@ func (c *cluster) layoutAtRecoveryPoint() (l layout, ok bool) {
 			c.journal.fail(fmt.Errorf("%s: %w", command[0], err))
 		}
 	}
-	time.Sleep(c.between(0, 200*time.Millisecond))
-	return c.currentLayout()
 }
 
 // cutRemainingPower completes a power failure that began at the given time, and waits for the outage to end.
