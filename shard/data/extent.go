@@ -2,6 +2,7 @@ package data
 
 import (
 	"math/bits"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,8 +14,6 @@ import (
 const (
 	// MinExtentSize is the minimum size, in bytes, of a value that is stored in its own extent.
 	MinExtentSize = 32 << 10
-	// extentPage is the granularity at which the operating system provides memory.
-	extentPage = 4 << 10
 	// extentSteps is the number of extent size classes between consecutive powers of two.
 	extentSteps = 8
 	// extentRegion is the number of bytes mapped at a time for extents. A mapped page uses no physical memory until it
@@ -28,6 +27,10 @@ const (
 	// maxIdleExtents is the number of bytes of physical memory that unused extents may retain.
 	maxIdleExtents = 64 << 20
 )
+
+// extentPage is the size of the operating system's pages, which is 16 or 64 KiB on many arm64 machines. Extents must
+// not share a page, because the kernel discards only whole pages, and would erase the start of the next extent.
+var extentPage = os.Getpagesize()
 
 // Extent is mapped memory outside the Go heap that holds one large value. Ownership can be transferred, so a value read
 // from a socket can be stored without copying. An Extent is reference counted, and its memory returns to the pool when

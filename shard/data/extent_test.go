@@ -3,6 +3,7 @@ package data
 import (
 	"bytes"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 	"unsafe"
@@ -62,6 +63,24 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 	}
 	if idle == 0 || p.idle != 0 {
 		t.Errorf("idle bytes peaked at %d and are %d after reclaim, want a positive peak and 0", idle, p.idle)
+	}
+}
+
+// TestExtentsShareNoPage verifies that discarding an extent cannot affect another one, with each size of page.
+func TestExtentsShareNoPage(t *testing.T) {
+	if extentPage != os.Getpagesize() {
+		t.Errorf("extents assume pages of %d bytes, want %d", extentPage, os.Getpagesize())
+	}
+	defer func(size int) { extentPage = size }(extentPage)
+	for _, extentPage = range []int{4 << 10, 16 << 10, 64 << 10} {
+		p := extentPool{}
+		for n := MinExtentSize; n < 4<<20; n += n / 9 {
+			buf := p.get(n)
+			if start := int(uintptr(unsafe.Pointer(&buf[0]))); len(buf) < n || (start|len(buf))%extentPage != 0 {
+				t.Fatalf("with pages of %d bytes, a request for %d got %d at %#x", extentPage, n, len(buf), start)
+			}
+			p.put(buf)
+		}
 	}
 }
 
