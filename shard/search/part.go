@@ -182,6 +182,6 @@ func (e *estimates) correct(size index.Size) {
 		return
 	}
 	total := size.Bytes()
-	actual := min(float64(total), float64(total)*count/float64(size.Entries)) + count*indexedKeyBytes
+	actual := min(float64(total), float64(total)*count/float64(size.Entries)) + float64(count*indexedKeyBytes)
 	e.missingPercent.Store(int64(100 * max(actual/estimate-1, 0)))
 }

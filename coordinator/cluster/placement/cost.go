@@ -25,7 +25,7 @@ func (c cost) isGain() bool { return c.compare(cost{}) < 0 }
 // plus returns c + factor*other.
 func (c cost) plus(other cost, factor float64) cost {
 	for i := range c {
-		c[i] += factor * other[i]
+		c[i] += float64(factor * other[i])
 	}
 	return c
 }
@@ -130,20 +130,20 @@ const tolerance = 0.1
 // holds and replicates exactly its share, and spreads its own replicas evenly over as many links as it may have.
 func (p *planner) imbalance(n *node) float64 {
 	served, held := float64(n.served.weight), float64(n.held.weight)/float64(p.copies)
-	limit := n.share * (1 + tolerance/2)
-	sum := square(served) + servedExcessFactor*square(max(0, served-limit)) +
-		square(held) + heldExcessFactor*square(max(0, held-limit))
+	limit := float64(n.share * (1 + tolerance/2))
+	sum := square(served) + float64(servedExcessFactor*square(max(0, served-limit))) +
+		square(held) + float64(heldExcessFactor*square(max(0, held-limit)))
 	if p.copies > 1 {
 		replicas := float64(p.copies - 1)
-		sum += square(max(0, manyReplicas*n.share-float64(n.held.weight-n.served.weight)/replicas))
+		sum += square(max(0, float64(manyReplicas*n.share)-float64(n.held.weight-n.served.weight)/replicas))
 		for _, l := range n.links {
-			sum += linkFactor * square(max(0, float64(l.weight)-served*replicas/float64(p.spread)))
+			sum += float64(linkFactor * square(max(0, float64(l.weight)-served*replicas/float64(p.spread))))
 		}
 	}
 	return sum / n.share
 }
 
-func square(x float64) float64 { return x * x }
+func square(x float64) float64 { return float64(x * x) }
 
 // The effort of a change, in copies of its shard.
 const (

@@ -112,9 +112,9 @@ func (p *planner) halve(s *shard) (_ Move, ok bool) {
 // above it, or below half of it. The tolerance is half as large again for data, so that random differences do not split
 // shards whose slots are balanced.
 func (p *planner) misfit(n *node) cost {
-	limit := n.share * (1 + tolerance + tolerance/2*float64(p.total.load)/float64(p.total.weight))
+	limit := float64(n.share * (1 + tolerance + tolerance/2*float64(p.total.load)/float64(p.total.weight)))
 	served, held := float64(n.served.weight), float64(n.held.weight)/float64(p.copies)
-	return cost{imbalance: max(0, served-limit) + max(0, held-limit) + max(0, n.share/2-max(served, held))}
+	return cost{imbalance: max(0, served-limit) + max(0, held-limit) + max(0, float64(n.share/2)-max(served, held))}
 }
 
 // splitsForBalance returns the splits that lower both the cost and the misfit, best first, and at most one per shard.

@@ -39,7 +39,8 @@ func (a wide) add(b wide) wide {
 
 func (a wide) mul(b wide) wide {
 	p := float64(a.hi * b.hi) // The conversion forbids fusing this product into a later sum.
-	return exactSum(p, math.FMA(a.hi, b.hi, -p)+(a.hi*b.lo+a.lo*b.hi))
+	cross := float64(a.hi*b.lo) + float64(a.lo*b.hi)
+	return exactSum(p, math.FMA(a.hi, b.hi, -p)+cross)
 }
 
 func (a wide) div(b wide) wide {
@@ -50,12 +51,16 @@ func (a wide) div(b wide) wide {
 // expm1 returns e^a - 1. It requires |a| <= 1.
 func (a wide) expm1() wide {
 	const halvings = 8
-	r := wide{a.hi / (1 << halvings), a.lo / (1 << halvings)}
+	r := wide{float64(a.hi / (1 << halvings)), float64(a.lo / (1 << halvings))}
 	x, square := r.hi, r.mul(r)
-	tail := x * square.hi * (1./6 + x*(1./24+x*(1./120+x*(1./720+x*(1./5040+x/40320)))))
-	y := r.add(wide{square.hi / 2, square.lo / 2}.add(wide{hi: tail}))
+	series := x / 40320
+	for _, coefficient := range [...]float64{1. / 5040, 1. / 720, 1. / 120, 1. / 24} {
+		series = float64(x * (coefficient + series))
+	}
+	tail := float64(x * square.hi * (1./6 + series))
+	y := r.add(wide{float64(square.hi / 2), float64(square.lo / 2)}.add(wide{hi: tail}))
 	for range halvings {
-		y = wide{2 * y.hi, 2 * y.lo}.add(y.mul(y))
+		y = wide{float64(2 * y.hi), float64(2 * y.lo)}.add(y.mul(y))
 	}
 	return y
 }
@@ -285,7 +290,7 @@ func sinCos(x float64) (sin, cos float64) {
 	}
 	quarters, r := reduceAngle(x)
 	sin, cos = math.Sincos(r.hi)
-	sin, cos = sin+r.lo*cos, cos-r.lo*sin
+	sin, cos = sin+float64(r.lo*cos), cos-float64(r.lo*sin)
 	for range quarters {
 		sin, cos = cos, -sin
 	}

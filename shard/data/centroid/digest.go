@@ -13,6 +13,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/troupedb/troupe/shard/data/num"
 )
 
 // MaxCompression limits Header.Compression, because a query may have to sort all centroids. It keeps a digest
@@ -107,7 +109,7 @@ func (d *Digest) Compress() {
 	}
 	slices.SortFunc(d.Centroids, compareMeans)
 	total := float64(d.Weight)
-	scale := float64(d.Compression) / (2 * math.Pi * total * math.Log(total))
+	scale := float64(d.Compression) / (2 * math.Pi * total * num.Log(total))
 	limit := func(rank int64) float64 {
 		q := float64(rank) / total
 		return q * (1 - q)

@@ -7,11 +7,11 @@ import "math"
 // math, so about half of its results are off by one in the last digit. ExactDistance takes about a microsecond, and is
 // used for distances that are stored at full precision.
 func ExactDistance(a, b Point) float64 {
-	v := sin((b.Lon*degree - a.Lon*degree) / 2).hi
+	v := sin((radians(b.Lon) - radians(a.Lon)) / 2).hi
 	if v == 0 {
 		return latDistance(a.Lat, b.Lat)
 	}
-	lat1, lat2 := a.Lat*degree, b.Lat*degree
+	lat1, lat2 := radians(a.Lat), radians(b.Lat)
 	u := sin((lat2 - lat1) / 2).hi
 	return 2 * earthRadius * asin(math.Sqrt(float64(u*u)+float64(cos(lat1).hi*cos(lat2).hi*v*v)))
 }
@@ -27,8 +27,9 @@ func (a doubleDouble) add(b doubleDouble) doubleDouble {
 }
 
 func (a doubleDouble) mul(b doubleDouble) doubleDouble {
-	p := a.hi * b.hi
-	return normalize(p, math.FMA(a.hi, b.hi, -p)+(a.hi*b.lo+a.lo*b.hi))
+	p := float64(a.hi * b.hi)
+	cross := float64(a.hi*b.lo) + float64(a.lo*b.hi)
+	return normalize(p, math.FMA(a.hi, b.hi, -p)+cross)
 }
 
 func (a doubleDouble) div(n float64) doubleDouble {

@@ -24,8 +24,20 @@ func Encode(p Point) float64 { return float64(encode(p, MaxLatitude, fullSteps).
 
 // Decode returns the center of the cell that a score identifies. It accepts any score.
 func Decode(score float64) Point {
-	a := cell{bits: uint64(score), steps: fullSteps}.area()
+	a := cell{bits: scoreBits(score), steps: fullSteps}.area()
 	return Point{Lon: clamp((a.west+a.east)/2, MaxLongitude), Lat: clamp((a.south+a.north)/2, MaxLatitude)}
+}
+
+// scoreBits converts a score as Redis does on x86-64. Go leaves the result for a score outside the range of uint64 to
+// the processor.
+func scoreBits(score float64) uint64 {
+	switch {
+	case score < 0:
+		return uint64(int64(max(score, math.MinInt64)))
+	case score >= 1<<64:
+		return 0
+	}
+	return uint64(score)
 }
 
 // clamp returns the number between -limit and limit that is nearest to x. It is faster than min and max, which must

@@ -10,7 +10,7 @@ type Polygon []Point
 func (poly Polygon) Center() Point {
 	var x, y, z float64
 	for _, v := range poly {
-		lon, lat := v.Lon*degree, v.Lat*degree
+		lon, lat := radians(v.Lon), radians(v.Lat)
 		x += float64(math.Cos(lat) * math.Cos(lon))
 		y += float64(math.Cos(lat) * math.Sin(lon))
 		z += math.Sin(lat)

@@ -9,19 +9,23 @@ const (
 	roundingMargin = 1e-9 // upper bound on the relative rounding error of a distance
 )
 
+// radians converts an angle. The conversion keeps the product from being fused with a subtraction, which would leave a
+// rounding error as the difference of equal angles.
+func radians(degrees float64) float64 { return float64(degrees * degree) }
+
 // Distance returns the great-circle distance between two points in meters.
 func Distance(a, b Point) float64 {
-	v := math.Sin((b.Lon*degree - a.Lon*degree) / 2)
+	v := math.Sin((radians(b.Lon) - radians(a.Lon)) / 2)
 	if v == 0 {
 		return latDistance(a.Lat, b.Lat)
 	}
-	lat1, lat2 := a.Lat*degree, b.Lat*degree
+	lat1, lat2 := radians(a.Lat), radians(b.Lat)
 	u := math.Sin((lat2 - lat1) / 2)
 	return 2 * earthRadius * math.Asin(math.Sqrt(float64(u*u)+float64(math.Cos(lat1)*math.Cos(lat2)*v*v)))
 }
 
 func latDistance(a, b float64) float64 {
-	return earthRadius * math.Abs(float64(b*degree)-float64(a*degree))
+	return earthRadius * math.Abs(radians(b)-radians(a))
 }
 
 // Shape is a search area: a circle, a rectangle if Box is set, or a polygon if it has vertices. Lengths are in meters.
@@ -43,7 +47,7 @@ type Ruler struct {
 
 // Ruler returns a Ruler for the shape. It is valid until the shape is modified.
 func (s *Shape) Ruler() Ruler {
-	r := Ruler{s: s, lon: s.Center.Lon * degree, lat: s.Center.Lat * degree, maxHaversine: math.Inf(1)}
+	r := Ruler{s: s, lon: radians(s.Center.Lon), lat: radians(s.Center.Lat), maxHaversine: math.Inf(1)}
 	r.cos = math.Cos(r.lat)
 	if angle := s.Radius / (2 * earthRadius); angle < math.Pi/2 {
 		r.maxHaversine = math.Sin(angle) * math.Sin(angle) * (1 + roundingMargin)
@@ -69,12 +73,12 @@ func (r *Ruler) Distance(p Point) (d float64, ok bool) {
 	if latDistance(s.Center.Lat, p.Lat) > s.Radius*(1+roundingMargin) {
 		return 0, false // much cheaper than computing the distance
 	}
-	v := math.Sin((p.Lon*degree - r.lon) / 2)
+	v := math.Sin((radians(p.Lon) - r.lon) / 2)
 	if v == 0 {
 		d = latDistance(s.Center.Lat, p.Lat)
 		return d, d <= s.Radius
 	}
-	lat := p.Lat * degree
+	lat := radians(p.Lat)
 	u := math.Sin((lat - r.lat) / 2)
 	h := float64(u*u) + float64(r.cos*math.Cos(lat)*v*v)
 	if h > r.maxHaversine {
@@ -95,7 +99,7 @@ func (s *Shape) bounds() area {
 	if s.Center.Lat < 0 {
 		edge = s.Center.Lat - lat
 	}
-	lon := width / earthRadius / math.Cos(edge*degree) / degree
+	lon := width / earthRadius / math.Cos(radians(edge)) / degree
 	return area{s.Center.Lat - lat, s.Center.Lat + lat, s.Center.Lon - lon, s.Center.Lon + lon}
 }
 

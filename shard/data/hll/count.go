@@ -49,7 +49,7 @@ func countDense(b []byte, histogram *[64]int) {
 // sketches and are ignored.
 func estimate(histogram *[64]int) int64 {
 	const m = float64(registers)
-	z := m * tau((m-float64(histogram[maxCount]))/m)
+	z := m * tau(float64((m-float64(histogram[maxCount]))/m))
 	for v := hashBits; v >= 1; v-- {
 		z = (z + float64(histogram[v])) * 0.5
 	}

@@ -6,13 +6,13 @@ func portableDotFloat32(x, y []byte) float32 {
 	const step = 4 * floatBytes
 	var s0, s1, s2, s3 float32 // Independent sums let the additions overlap.
 	for ; len(x) >= step && len(y) >= step; x, y = x[step:], y[step:] {
-		s0 += floatAt(x, 0) * floatAt(y, 0)
-		s1 += floatAt(x, 1) * floatAt(y, 1)
-		s2 += floatAt(x, 2) * floatAt(y, 2)
-		s3 += floatAt(x, 3) * floatAt(y, 3)
+		s0 += float32(floatAt(x, 0) * floatAt(y, 0))
+		s1 += float32(floatAt(x, 1) * floatAt(y, 1))
+		s2 += float32(floatAt(x, 2) * floatAt(y, 2))
+		s3 += float32(floatAt(x, 3) * floatAt(y, 3))
 	}
 	for i := range len(x) / floatBytes {
-		s0 += floatAt(x, i) * floatAt(y, i)
+		s0 += float32(floatAt(x, i) * floatAt(y, i))
 	}
 	return s0 + s1 + s2 + s3
 }
@@ -36,7 +36,7 @@ func (e Element) portableDot(x, y []byte) (sum float64) {
 		return float64(portableDotInt8(x, y))
 	}
 	for i := 0; i < len(x); i += e.Size() {
-		sum += e.first(x[i:]) * e.first(y[i:])
+		sum += float64(e.first(x[i:]) * e.first(y[i:]))
 	}
 	return sum
 }
@@ -47,7 +47,7 @@ func (e Element) portableSquaredDistance(x, y []byte) (sum float64) {
 	}
 	for i := 0; i < len(x); i += e.Size() {
 		d := e.first(x[i:]) - e.first(y[i:])
-		sum += d * d
+		sum += float64(d * d)
 	}
 	return sum
 }

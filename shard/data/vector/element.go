@@ -43,6 +43,9 @@ func (e Element) Append(dst []byte, x float64) []byte {
 		bits := math.Float32bits(float32(x))
 		return binary.LittleEndian.AppendUint16(dst, uint16((bits+0x7fff+bits>>16&1)>>16)) // Ties round to even.
 	}
+	if x >= 1<<63 { // The conversion would depend on the processor.
+		return append(dst, 0)
+	}
 	return append(dst, byte(int64(x)))
 }
 

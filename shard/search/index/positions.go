@@ -91,7 +91,7 @@ func (s *search) spread(g group) int {
 	lists, squares := s.members(g), 0.0
 	for i := 1; i < len(lists) && s.err == nil; i++ {
 		d := float64(smallestDistance(lists[i-1], lists[i]))
-		squares += d * d
+		squares += float64(d * d)
 	}
 	if squares == 0 {
 		return max(len(s.ends)-g.member-1, 0)

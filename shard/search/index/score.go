@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"math/bits"
+
+	"github.com/troupedb/troupe/shard/data/num"
 )
 
 // Scorer is a function that ranks matches.
@@ -81,7 +83,7 @@ func (s *Statistics) rarity(key string, scorer Scorer) float64 {
 	having := max(float64(s.frequencies[key]), 1)
 	all := max(float64(s.Documents), having)
 	if scorer.isStandardBM25() {
-		return math.Log(float64(1 + float32(all-having+0.5)/float32(having+0.5)))
+		return num.Log(float64(1 + float32(all-having+0.5)/float32(having+0.5)))
 	}
 	return math.Logb(1 + (all+1)/having)
 }

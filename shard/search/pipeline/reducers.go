@@ -23,7 +23,7 @@ func (d *deviation) add(_ *run, row Row, slot int) error {
 			delta := x - d.mean
 			d.count++
 			d.mean += delta / d.count
-			d.squares += delta * (x - d.mean)
+			d.squares += float64(delta * (x - d.mean))
 		}
 	}
 	return nil

@@ -63,7 +63,7 @@ func (s *Shape) item(id uint32) item {
 
 func (s *Shape) span(i r1.Interval) span {
 	const scale, roundingMargin = 1<<(gridBits-1) - 1, 0.001
-	at := func(x float64) float64 { return (s.shell.toGrid(x)+1)*scale + 0.5 }
+	at := func(x float64) float64 { return float64((s.shell.toGrid(x)+1)*scale) + 0.5 }
 	return span{int32(at(i.Lo) - roundingMargin), int32(at(i.Hi) + roundingMargin)}
 }
 

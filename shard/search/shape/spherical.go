@@ -77,7 +77,7 @@ func (o *sphericalOutline) edge(i int) edge {
 }
 
 // bulge limits the distance between a point that lies on an arc and the arc's chord.
-func bulge(a, b *s2.Point) float64 { return a.Sub(b.Vector).Norm2()/4 + tolerance }
+func bulge(a, b *s2.Point) float64 { return float64(a.Sub(b.Vector).Norm2()/4) + tolerance }
 
 func (o *sphericalOutline) findEdge(i, end int, b box) int {
 	for ; i < end; i++ {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/bits"
 
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/types/filter"
 )
@@ -84,7 +85,8 @@ func newShape(capacity, errorRate float64, flags uint32) (s shape, ok bool) {
 	if capacity == 0 || errorRate == 0 {
 		return s, false
 	}
-	s.capacity, s.errorRate, s.bitsPerItem = uint64(min(capacity, maxBits)), errorRate, -log(errorRate)/ln2Squared
+	s.capacity, s.errorRate = uint64(min(capacity, maxBits)), errorRate
+	s.bitsPerItem = -num.Log(errorRate) / ln2Squared
 	s.hashes = uint32(math.Ceil(ln2 * s.bitsPerItem))
 	needed := min(max(capacity*s.bitsPerItem, 1), maxBits)
 	s.bits = uint64(needed)

@@ -39,7 +39,7 @@ func increment(c *engine.Ctx, name string, sign float64) (err reply.Error) {
 	if exists {
 		last, _ = s.Last()
 	}
-	a.Time, a.Value = c.KS.CallTime(), last.Value+sign*amount
+	a.Time, a.Value = c.KS.CallTime(), last.Value+float64(sign*amount)
 	if args, found := options(c.Args[3:]).after("TIMESTAMP"); found {
 		a.Time, err = parseTimestamp(c, args.at(0))
 	}

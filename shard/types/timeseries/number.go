@@ -132,7 +132,7 @@ func appendValue(dst []byte, value float64) []byte {
 // take a shortcut. That is exact, because different numbers of at most 15 digits never round to the same double.
 func appendFraction(dst []byte, value float64) []byte {
 	const scale = 10_000
-	scaled := int64(value*scale + 0.5)
+	scaled := int64(float64(value*scale) + 0.5)
 	if value >= 1e15/scale || float64(scaled)/scale != value {
 		return strconv.AppendFloat(dst, value, 'f', -1, 64)
 	}

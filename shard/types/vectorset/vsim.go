@@ -244,7 +244,7 @@ func (q *similarity) writeMatch(w *reply.Writer, node *hnsw.Node, distance float
 }
 
 // score returns the similarity for a distance, which is 1 for the same direction and 0 for the opposite one.
-func score(distance float32) float64 { return 1 - float64(distance)/vector.MaxDistance }
+func score(distance float32) float64 { return 1 - float64(float64(distance)/vector.MaxDistance) }
 
 // filterError returns the reply for an error of a FILTER expression.
 func filterError(err error) reply.Error {

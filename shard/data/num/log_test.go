@@ -1,4 +1,4 @@
-package bloom
+package num
 
 import "testing"
 
@@ -12,8 +12,8 @@ func TestLogRoundsCorrectly(t *testing.T) {
 		{0.25, -1.3862943611198906},
 		{5e-324, -744.4400719213812},
 	} {
-		if got := log(c.x); got != c.want {
-			t.Errorf("log(%v) = %v, want %v", c.x, got, c.want)
+		if got := Log(c.x); got != c.want {
+			t.Errorf("Log(%v) = %v, want %v", c.x, got, c.want)
 		}
 	}
 }
