@@ -1,9 +1,11 @@
 package conformance
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/resp/client"
 )
@@ -23,6 +25,7 @@ func NewPool(addrs ...string) Pool {
 // Run compares the replies of the servers in pool with the golden files, using one subtest per case. Files run in
 // parallel, one per server.
 func Run(t *testing.T, pool Pool, files []*File) {
+	awaitServing(t, pool)
 	listed := listedCommands(t, pool)
 	for _, f := range files {
 		t.Run(f.Group+"/"+f.Name, func(t *testing.T) {
@@ -125,23 +128,50 @@ func recordCase(addr string, c *Case) (*transcript, error) {
 	return t, nil
 }
 
+// awaitServing waits until no server in the pool replies LOADING, as a node does if it starts slowly.
+func awaitServing(t *testing.T, pool Pool) {
+	t.Helper()
+	const timeout, interval = time.Minute, 50 * time.Millisecond
+	end := time.Now().Add(timeout)
+	for range cap(pool) {
+		addr := <-pool
+		for bytes.HasPrefix(call(t, addr, "DBSIZE").Text, []byte("LOADING")) {
+			if time.Now().After(end) {
+				t.Fatalf("%s is still loading", addr)
+			}
+			time.Sleep(interval)
+		}
+		pool <- addr
+	}
+}
+
 // listedCommands sends COMMAND LIST to one server in the pool and returns the command names in lower case.
 func listedCommands(t *testing.T, pool Pool) map[string]bool {
 	t.Helper()
 	addr := <-pool
 	defer func() { pool <- addr }()
-	c, err := client.Dial(addr, replyTimeout)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	v, err := c.Do(replyTimeout, "COMMAND", "LIST")
-	if err != nil {
-		t.Fatal(err)
+	v := call(t, addr, "COMMAND", "LIST")
+	if len(v.Elems) == 0 { // Every case would be skipped.
+		t.Fatalf("COMMAND LIST replied %s", v.Format())
 	}
 	out := map[string]bool{}
 	for _, e := range v.Elems {
 		out[strings.ToLower(string(e.Text))] = true
 	}
 	return out
+}
+
+// call sends one command on a new connection.
+func call(t *testing.T, addr string, args ...string) client.Value {
+	t.Helper()
+	c, err := client.Dial(addr, replyTimeout)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	v, err := c.Do(replyTimeout, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
 }

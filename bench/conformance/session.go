@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	replyTimeout      = 10 * time.Second       // a reply that takes longer is reported as missing
+	replyTimeout      = 30 * time.Second       // a reply that takes longer is reported as missing
 	blockTimeout      = 500 * time.Millisecond // how long an async step waits for its client to block
 	disconnectTimeout = 200 * time.Millisecond // how long to wait for the previous case's connections to close
 	pendingWait       = 20 * time.Millisecond  // how long a pending step waits for a reply

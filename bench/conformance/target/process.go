@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	startTimeout = 20 * time.Second // long enough for a heavily loaded machine
+	startTimeout = 90 * time.Second // long enough for an emulator on a heavily loaded machine
 	stopTimeout  = 5 * time.Second  // time between SIGTERM and SIGKILL
 	pollInterval = 5 * time.Millisecond
 	logTail      = 8 << 10 // bytes of server output to show when a test fails
