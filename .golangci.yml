@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  build-tags: [browser, rueidis]
+  build-tags: [browser, qemu, rueidis]
 
 linters:
   default: none

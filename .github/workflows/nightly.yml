@@ -14,7 +14,8 @@ jobs:
       fail-fast: false
       matrix:
         # The part "deployment" is missing, because it needs cgroup v1, which the hosted runners do not have.
-        part: [simulation, processes, soak, slow, one_loop, race, scripts, suites, clients, applications, packages]
+        part: [simulation, processes, soak, slow, one_loop, arm64, portable, race, scripts, suites, clients,
+          applications, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:

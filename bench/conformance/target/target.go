@@ -101,18 +101,31 @@ func NodeEnv(isolated bool) []string {
 //
 // The binary has the testhooks tag, which makes it read the TROUPE_TEST_* environment variables. It has the invariants
 // tag and the race detector if the test does.
-func Build() (string, error) { return buildOnce() }
+func Build() (string, error) { return SelectedPlatform().Build() }
 
-var buildOnce = sync.OnceValues(build)
+// Build is like the function Build for the given platform.
+func (p Platform) Build() (string, error) {
+	once, ok := builds[p]
+	if !ok {
+		return "", fmt.Errorf("unknown platform %q", p)
+	}
+	return once()
+}
 
-func build() (string, error) {
+var builds = map[Platform]func() (string, error){
+	Native:   sync.OnceValues(Native.build),
+	ARM64:    sync.OnceValues(ARM64.build),
+	Portable: sync.OnceValues(Portable.build),
+}
+
+func (p Platform) build() (string, error) {
 	reaper.Start()
 	root, err := ModuleRoot()
 	if err != nil {
 		return "", err
 	}
 	sum := sha1.Sum([]byte(root))
-	dir := filepath.Join(os.TempDir(), "troupe-test-"+hex.EncodeToString(sum[:6]))
+	dir := filepath.Join(os.TempDir(), "troupe-test-"+hex.EncodeToString(sum[:6]), string(p))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
@@ -124,13 +137,7 @@ func build() (string, error) {
 	if race {
 		name += "-race"
 	}
-	bin := filepath.Join(dir, name)
-	cmd := exec.Command("go", "build", "-o", bin, "-tags", tags, fmt.Sprint("-race=", race), "./cmd/troupe")
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w\n%s", err, out)
-	}
-	return bin, nil
+	return p.compile(root, filepath.Join(dir, name), "-tags", tags, fmt.Sprint("-race=", race))
 }
 
 // ModuleRoot returns the nearest directory, at or above the working directory, that contains go.mod.
