@@ -198,6 +198,7 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 	if got := c.Incr(t.Context(), "a").Val(); got != 2 {
 		t.Errorf("a is %d", got)
 	}
+	mustDo(t, c, "FUNCTION", "LOAD", smallLibrary)
 	if !strings.Contains(output.text(), "Shutdown cancelled") {
 		t.Errorf("unexpected output: %s", output.text())
 	}
@@ -210,6 +211,23 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 	stopGracefully(node)
 	if !strings.Contains(output.text(), "Saved 1 key to dump.rdb.") {
 		t.Errorf("unexpected output: %s", output.text())
+	}
+}
+
+const smallLibrary = "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
+
+func TestNoLibraryIsAcknowledgedAfterFinalSave(t *testing.T) {
+	t.Parallel()
+	configs := bootstrapConfigs(t, 2)
+	configs[0].Dump = rdbConfig(t.TempDir(), &messageLog{}).Dump
+	nodes, clients := joinAll(t, configs)
+	if err := nodes[0].SealAndSave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range clients {
+		if err := c.FunctionLoadReplace(t.Context(), smallLibrary).Err(); !redis.HasErrorPrefix(err, "TRYAGAIN") {
+			t.Errorf("node %d: got %v, want TRYAGAIN", i, err)
+		}
 	}
 }
 

@@ -42,6 +42,9 @@ type Engine struct {
 	runMemory, retainedMemory lua.Pool
 
 	functions atomic.Pointer[Functions]
+	// FunctionsSealed is set before the node reads the libraries for its final save, and cleared if that save fails. No
+	// change to them may be acknowledged meanwhile.
+	FunctionsSealed atomic.Bool
 
 	// Scripts and functions have different globals, so they use separate interpreters.
 	forScripts, forFunctions pool

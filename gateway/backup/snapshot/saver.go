@@ -154,12 +154,14 @@ func (sv *Saver) sealAndSave(ctx context.Context, topo *topology.Topology) (err 
 	defer func() {
 		if err != nil {
 			shard.Unseal(shards)
+			sv.node.Scripts.FunctionsSealed.Store(false)
 		}
 	}()
 	if err := shard.Seal(ctx, sealTimeout, shards); err != nil {
 		return err
 	}
 	sv.stopSaving() // The running save has an older snapshot, and no later save can snapshot the sealed shards.
+	sv.node.Scripts.FunctionsSealed.Store(true)
 	snap := sv.opts.Snapshots.Sealed(topo.Slots, shards)
 	if snap.covers != nil && shardsEmpty(shards) {
 		return nil // another node shut down at the same time and saved all keys

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -28,7 +29,13 @@ import (
 const (
 	errFlushOption   reply.Error = "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"
 	errRestorePolicy reply.Error = "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."
+	errSealed        reply.Error = "TRYAGAIN a node is shutting down, and its final save may lack this change. " +
+		session.MayStillTakeEffect
 )
+
+// sealedVersion is what a node reports instead of its version once its libraries are sealed. It is higher than any
+// other, so that no command waits for that node.
+const sealedVersion = math.MaxInt64
 
 var errLibrariesFull = reply.Error(
 	fmt.Sprintf("ERR function libraries are limited to %d KiB in total", catalog.MaxLibraryBytes>>10))
@@ -196,9 +203,22 @@ func commitEdit(
 		case version == 0: // no library has ever been loaded, so no node can have stale ones
 			writeReply(r.Out)
 		default:
-			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, _ peer.Replies) { writeReply(r.Out) })
+			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, replies peer.Replies) {
+				if anySealed(s.Server, replies) {
+					r.Out.Error(errSealed)
+				} else {
+					writeReply(r.Out)
+				}
+			})
 		}
 	})
+}
+
+// anySealed reports whether this node or one of its peers has sealed its libraries.
+func anySealed(srv *session.Server, versions peer.Replies) bool {
+	sealed := srv.Scripts.FunctionsSealed.Load()
+	versions.Each(func(_ topology.MemberNumber, v reply.Value) { sealed = sealed || v.Int == sealedVersion })
+	return sealed
 }
 
 // swapFunctions applies edit to the libraries in the catalog and on this node. It returns the version of the resulting
@@ -230,7 +250,11 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 
 // functionVersionForPeer replies with the version of this node's libraries.
 func functionVersionForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	w.Int(int64(srv.Scripts.Functions().Version))
+	version := int64(srv.Scripts.Functions().Version) // It is read first, so that a later save has this version.
+	if srv.Scripts.FunctionsSealed.Load() {
+		version = sealedVersion
+	}
+	w.Int(version)
 }
 
 // libraryError converts the error from a library change to an error reply.
