@@ -189,6 +189,25 @@ func TestDamagedArchive(t *testing.T) {
 	target.expect("2", "INCR", "kept")
 }
 
+// The remains of a deleted archive, and an interrupted prune, have manifests that name points which no longer exist.
+func TestListOfDeletedPoints(t *testing.T) {
+	node, dir := newArchivingNode(t)
+	node.awaitPoint(dir)
+	old, _ := filepath.Glob(filepath.Join(dir, "state", "*"))
+	node.expect("lib", "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)")
+	node.awaitPoint(dir)
+	for _, path := range old {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const warning = "the oldest point cannot be restored"
+	out, err := runCommand(t.Context(), "backup", "list", dir)
+	if err != nil || !strings.Contains(out, warning) || strings.Contains(out, "Restorable") {
+		t.Errorf("got %q and %v", out, err)
+	}
+}
+
 func TestListOfStrayPoints(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.CopyFS(filepath.Join(dir, "points"), os.DirFS("testdata/archive-v1/points")); err != nil {

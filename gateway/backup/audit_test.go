@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/backup/archiver"
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
+	"github.com/troupedb/troupe/gateway/backup/restore"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
 )
@@ -131,6 +133,10 @@ func TestArchiveLeavesObjectsBehind(t *testing.T) {
 		f.Expect("CONFIG SET backup-url /archive", "+OK")
 		f.expectCondition(rounds.Running)
 		f.expectRepair("bases/", "first")
+		h := must(restore.Open(t.Context(), store))
+		if err := h.CheckPoint(t.Context(), h.Oldest(), restore.Options{}); !errors.As(err, new(*restore.DamageError)) {
+			t.Errorf("the check of a deleted point returned %v", err)
+		}
 	})
 }
 

@@ -45,7 +45,7 @@ type archiveView struct {
 	Oldest time.Time   `json:"oldest"`
 	Newest time.Time   `json:"newest"`
 	Events []eventView `json:"events"`           // oldest first
-	Damage string      `json:"damage,omitempty"` // why later points or some events cannot be read
+	Damage string      `json:"damage,omitempty"` // why some points or events cannot be read
 }
 
 // eventView is an event of the archive, with the command that an operator may need for it.
@@ -104,11 +104,14 @@ func (c *Console) readArchive(ctx context.Context) (*archiveView, error) {
 	for i := range events.List {
 		v.Events = append(v.Events, c.viewOfEvent(&events.List[i]))
 	}
-	checkErr := h.CheckNewestBases(ctx)
+	checked, checkErr := "newest", h.CheckBases(ctx, h.Newest())
+	if checkErr == nil {
+		checked, checkErr = "oldest", h.CheckBases(ctx, h.Oldest())
+	}
 	if h.Incomplete != nil {
 		v.Damage, checkErr = h.Incomplete.Error(), nil
 	} else if damage, damaged := errors.AsType[*restore.DamageError](checkErr); damaged {
-		v.Damage, checkErr = "The newest point cannot be restored, because "+damage.Error(), nil
+		v.Damage, checkErr = "The "+checked+" point cannot be restored, because "+damage.Error(), nil
 	} else if len(h.Damaged) > 0 {
 		v.Damage = restore.Printable(h.Damaged[0].Error())
 	} else if events.Damaged != nil {

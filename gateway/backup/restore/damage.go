@@ -91,27 +91,29 @@ func (h *History) pointUpTo(ctx context.Context, number uint64) (*archive.Manife
 	return h.archive.Manifest(ctx, m.LastPoint.Number)
 }
 
-// CheckNewest returns a *DamageError if an object of the newest point is missing; see archive.CheckPresence.
-func (h *History) CheckNewest(ctx context.Context, opts Options) error {
-	return h.checkNewest(ctx, func(ctx context.Context, m *archive.Manifest) error {
+// CheckPoint returns a *DamageError if an object of a point is missing; see archive.CheckPresence.
+func (h *History) CheckPoint(ctx context.Context, point archive.Stamp, opts Options) error {
+	return h.checkWith(ctx, point, func(ctx context.Context, m *archive.Manifest) error {
 		return h.archive.CheckPresence(ctx, m, func(done, total int64) {
-			opts.progress("Checking the newest point", done, total)
+			opts.progress("Checking the point at "+FormatTime(point.Time), done, total)
 		})
 	})
 }
 
-// CheckNewestBases is like CheckNewest, but is cheap enough to poll; see archive.CheckBases.
-func (h *History) CheckNewestBases(ctx context.Context) error {
-	return h.checkNewest(ctx, h.archive.CheckBases)
+// CheckBases is like CheckPoint, but is cheap enough to poll; see archive.CheckBases.
+func (h *History) CheckBases(ctx context.Context, point archive.Stamp) error {
+	return h.checkWith(ctx, point, h.archive.CheckBases)
 }
 
-func (h *History) checkNewest(ctx context.Context, check func(context.Context, *archive.Manifest) error) error {
-	m, err := h.archive.PointAt(ctx, h.Latest, h.Newest().Time)
+func (h *History) checkWith(
+	ctx context.Context, point archive.Stamp, check func(context.Context, *archive.Manifest) error,
+) error {
+	m, err := h.pointUpTo(ctx, point.Number)
 	if err == nil {
 		err = check(ctx, m)
 	}
 	if damage, damaged := errors.AsType[*archive.ObjectError](err); damaged {
-		return h.explain(ctx, damage, h.Newest().Number)
+		return h.explain(ctx, damage, point.Number)
 	}
 	return err
 }

@@ -258,9 +258,7 @@ func (r *importRun) listArchive(url string, limit int) error {
 		return fmt.Errorf("%w. Run `troupe backup verify %s` to see what can be restored", h.Incomplete,
 			suggest.Quote(url))
 	}
-	err = r.showSteps("Checking the newest point", func(progress progressFunc) error {
-		return h.CheckNewest(r.ctx, restore.Options{Progress: progress})
-	})
+	err = r.checkPoint(h, h.Newest())
 	switch _, damaged := errors.AsType[*restore.DamageError](err); {
 	case damaged:
 		r.printRange(h)
@@ -269,11 +267,34 @@ func (r *importRun) listArchive(url string, limit int) error {
 	case err != nil:
 		return err
 	default:
-		r.printRangeAs("Restorable", h)
+		err = r.printRestorable(h, url)
 	}
 	r.printf("The archive belongs to cluster %.64q (owner ID %s).", stats.Printable(h.Latest.Owner.Name),
 		h.Latest.OwnerID())
 	return errors.Join(r.printEvents(h, url, time.Time{}, limit, "raise --events to see them"), err)
+}
+
+func (r *importRun) checkPoint(h *restore.History, point archive.Stamp) error {
+	return r.showSteps("Checking the archive", func(progress progressFunc) error {
+		return h.CheckPoint(r.ctx, point, restore.Options{Progress: progress})
+	})
+}
+
+// printRestorable prints the range of an archive whose newest point is complete. It checks the oldest point first,
+// because that may have been deleted without a manifest recording it.
+func (r *importRun) printRestorable(h *restore.History, url string) error {
+	err := r.checkPoint(h, h.Oldest())
+	if err == nil {
+		r.printRangeAs("Restorable", h)
+		return nil
+	}
+	r.printRange(h)
+	if _, damaged := errors.AsType[*restore.DamageError](err); !damaged {
+		return err
+	}
+	r.printf("WARNING: the oldest point cannot be restored, because %v. Run `troupe backup verify %s` to find all "+
+		"damage.", err, suggest.Quote(url))
+	return nil
 }
 
 func backupVerifyCommand() *cobra.Command {
