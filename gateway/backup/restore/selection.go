@@ -33,7 +33,7 @@ func (s *Selection) HasKeys() bool { return s.limitsKeys() || s.IsAll() }
 // HasLibraries reports whether any function library can be selected.
 func (s *Selection) HasLibraries() bool { return s.Libraries != nil || s.IsAll() }
 
-// HasIndexes reports whether the search indexes are selected. They belong to database 0, and are archived with slot 0.
+// HasIndexes reports whether the search indexes are selected. They belong to slot 0 of database 0.
 func (s *Selection) HasIndexes() bool {
 	return s.HasDatabase(0) && s.Patterns == nil && (s.Slots == nil || s.Slots.Has(0))
 }

@@ -245,6 +245,9 @@ func (j *job) loadRange(ctx context.Context, index int) error {
 		return err
 	}
 	defer ks.Close()
+	if j.downloaded.Manifest.Ranges[index].First != 0 { // Later points have patches only for the table of slot 0.
+		ks.SetDefinitions(nil)
+	}
 	scan := keyspace.NewSnapshotScan(ks, nil)
 	defer scan.Close()
 	for hasMore := true; hasMore; {

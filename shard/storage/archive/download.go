@@ -277,7 +277,9 @@ func (d *download) checkRanges(ctx context.Context) error {
 }
 
 func (d *download) checkRange(ctx context.Context, index int, memoryLimit int64) error {
-	reader, err := d.readHistory(ctx, index, memoryLimit, func([]byte) error { return nil })
+	r := &d.Manifest.Ranges[index]
+	reader := NewRangeReader(r.First, r.Slots, memoryLimit)
+	err := d.readHistory(ctx, index, reader, func([]byte) error { return nil })
 	if damage := d.tolerable(err); damage != nil {
 		d.Damage.Ranges[index] = d.Damage.causeOf(damage, &d.Manifest.Ranges[index])
 		return nil

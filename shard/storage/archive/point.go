@@ -26,7 +26,7 @@ type Point struct {
 }
 
 // Rebuild returns the keys of the range with the given index, which the caller must close. The keyspace's time is 0, so
-// that no key counts as expired.
+// that no key counts as expired. It has the definitions of its own shard, which may have lost them.
 func (p *Point) Rebuild(ctx context.Context, index int, makers *keyspace.Makers) (*keyspace.Keyspace, error) {
 	r := &p.Manifest.Ranges[index]
 	ks := keyspace.New(r.First, r.Slots, rand.Uint64())
@@ -39,7 +39,9 @@ func (p *Point) Rebuild(ctx context.Context, index int, makers *keyspace.Makers)
 		}()
 		return importer.Apply(ops)
 	}
-	reader, err := p.readHistory(ctx, index, p.memoryLimit, emit)
+	reader := NewRangeReader(r.First, r.Slots, p.memoryLimit)
+	reader.definitions = true
+	err := p.readHistory(ctx, index, reader, emit)
 	if err == nil {
 		err = blame(ctx, ManifestName(p.Manifest.Number), reader.Settle(p.readers, emit))
 	}
@@ -53,10 +55,9 @@ func (p *Point) Rebuild(ctx context.Context, index int, makers *keyspace.Makers)
 	return ks, nil
 }
 
-// readHistory reads the base backup and the sections of a range, and returns the reader.
-func (p *Point) readHistory(ctx context.Context, index int, memoryLimit int64, emit Emit) (*RangeReader, error) {
+// readHistory passes the base backup and the sections of a range to a new reader.
+func (p *Point) readHistory(ctx context.Context, index int, reader *RangeReader, emit Emit) error {
 	r := &p.Manifest.Ranges[index]
-	reader := NewRangeReader(r.First, r.Slots, memoryLimit)
 	var buffer []byte
 	read := func(src io.Reader) (err error) {
 		buffer, err = reader.Read(src, buffer, emit)
@@ -64,9 +65,9 @@ func (p *Point) readHistory(ctx context.Context, index int, memoryLimit int64, e
 	}
 	base := Section{Blob: r.Base.Blob, Size: r.Base.Blob.Size, Length: r.Base.Length}
 	if _, err := readSection(ctx, p.open(base), base.Length, 0, r.Base.Position, read); err != nil {
-		return nil, blame(ctx, base.Blob.partName(0), err)
+		return blame(ctx, base.Blob.partName(0), err)
 	}
-	return reader, p.readSections(ctx, index, r.Base.Position, read)
+	return p.readSections(ctx, index, r.Base.Position, read)
 }
 
 // readSections passes to read the changes of a range from a position up to the point.

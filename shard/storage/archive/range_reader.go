@@ -27,13 +27,14 @@ type RangeReader struct {
 	memoryLimit  int64
 	patterns     *topology.KeyPatterns
 	tables       txn.Tables
+	definitions  bool // The operations on the definitions are emitted.
 	inRange      bool // The key of the last operation on a key is in the range.
 }
 
 // NewRangeReader returns a reader for the slots [first, first+slots), which must first be given a base backup.
 // memoryLimit is in bytes, and applies separately to one operation and to the transaction tables.
 func NewRangeReader(first, slots int, memoryLimit int64) *RangeReader {
-	return &RangeReader{first: first, slots: slots, memoryLimit: memoryLimit}
+	return &RangeReader{first: first, slots: slots, memoryLimit: memoryLimit, definitions: first == 0}
 }
 
 // ErrMemoryLimit means that reading an archive would need more memory than its reader allows.
@@ -130,7 +131,7 @@ func (r *RangeReader) keeps(op *keyspace.Op) bool {
 	case keyspace.OnOpenValue:
 		return r.inRange
 	case keyspace.OnDefinitions:
-		return r.first == 0
+		return r.definitions
 	}
 	return op.Scope == keyspace.OnDatabases
 }
