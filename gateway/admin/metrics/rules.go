@@ -92,6 +92,14 @@ var rules = []rule{
 		action:  "Run `troupe cluster status --host HOST --port PORT`, which says why backups have stopped.",
 	},
 	{
+		name: "TroupeBackupsOff", // The cluster itself does not remember that it has had a backup-url.
+		query: `max by (job) (troupe_backup_enabled) == 0 ` +
+			`and on (job) max_over_time(troupe_backup_enabled[7d]) == 1`,
+		duration: "5m", severity: "critical", runbook: suggest.GuidesURL + "backup.md#turn-backups-on",
+		summary: "The backups of {{ $labels.job }} have been turned off.",
+		action:  "Give the nodes their backup-url again. If it was removed on purpose, silence this alert for a week.",
+	},
+	{
 		name: "TroupeStandbyStale", query: `min by (job) (troupe_standby_lag_seconds) > 7200`,
 		duration: "0s", severity: "critical", runbook: health.RunbookURL("standby_behind"),
 		summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind.",

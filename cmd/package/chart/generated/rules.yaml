@@ -64,6 +64,15 @@ groups:
       summary: "{{ $labels.job }} has taken no restore point for {{ $value | humanizeDuration }}."
       description: "Run `troupe cluster status --host HOST --port PORT`, which says why backups have stopped."
       runbook_url: "https://github.com/troupedb/troupe/blob/main/docs/operating/monitoring.md#backup_behind"
+  - alert: TroupeBackupsOff
+    expr: "max by (job) (troupe_backup_enabled) == 0 and on (job) max_over_time(troupe_backup_enabled[7d]) == 1"
+    for: 5m
+    labels:
+      severity: "critical"
+    annotations:
+      summary: "The backups of {{ $labels.job }} have been turned off."
+      description: "Give the nodes their backup-url again. If it was removed on purpose, silence this alert for a week."
+      runbook_url: "https://github.com/troupedb/troupe/blob/main/docs/operating/backup.md#turn-backups-on"
   - alert: TroupeStandbyStale
     expr: "min by (job) (troupe_standby_lag_seconds) > 7200"
     for: 0s

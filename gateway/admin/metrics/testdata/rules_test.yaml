@@ -122,3 +122,27 @@ tests:
               description: >-
                 Run `troupe cluster status --host HOST --port PORT`, which names the file to renew.
               runbook_url: https://github.com/troupedb/troupe/blob/main/docs/operating/monitoring.md#certificate
+
+  - name: backups are turned off, as opposed to on for some nodes or never on
+    interval: 1m
+    input_series:
+      - series: 'troupe_backup_enabled{job="a", instance="h1"}'
+        values: 1 stale
+      - series: 'troupe_backup_enabled{job="a", instance="h2"}'
+        values: _ 0x10
+      - series: 'troupe_backup_enabled{job="b", instance="h7"}'
+        values: 1 0x10
+      - series: 'troupe_backup_enabled{job="b", instance="h8"}'
+        values: 1x11
+      - series: 'troupe_backup_enabled{job="c", instance="h9"}'
+        values: 0x11
+    alert_rule_test:
+      - alertname: TroupeBackupsOff
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: a, severity: critical}
+            exp_annotations:
+              summary: 'The backups of a have been turned off.'
+              description: >-
+                Give the nodes their backup-url again. If it was removed on purpose, silence this alert for a week.
+              runbook_url: https://github.com/troupedb/troupe/blob/main/docs/operating/backup.md#turn-backups-on
