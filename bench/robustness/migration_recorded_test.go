@@ -38,7 +38,7 @@ func TestImportOfModules(t *testing.T) {
 	if out := troupeImport(t, node, 0, "top-k lists", "redis://"+addr, "--yes"); strings.Contains(out, "settings") {
 		t.Errorf("equal settings caused a warning:\n%s", out)
 	}
-	troupeImport(t, node, 0, "estimates in 1 of", "check") // single:reloaded
+	troupeImport(t, node, 0, "Warning: 1 of", "check") // single:reloaded
 	got, want := readModules(t, node), readModules(t, addr)
 	for _, key := range []string{"single:before", "single:during", "single:reloaded"} { // Redis cannot rank these.
 		delete(got, key)
@@ -81,6 +81,7 @@ func TestImportOfSeriesNamedLikeOptions(t *testing.T) {
 	node := startNode(t).Addr
 	troupeImport(t, node, 0, "", "redis://"+source.listen(""), "--yes")
 	troupeImport(t, node, 0, "are equal", "check")
+	troupeImport(t, node, 0, "earlier samples were not compared", "check")
 	troupeImport(t, node, 0, "", "stop", "--yes")
 
 	troupeImport(t, node, 0, "", "redis://"+source.listen("TS.ADD count 2 777"), "--yes")

@@ -410,7 +410,7 @@ func (l *masterLink) waitForOffset(offset int64) error {
 
 // report records a key that differs.
 func (c *checker) report(p probe, difference string) error {
-	if difference == diffTopK || difference == diffLostObservation || difference == diffOpenBucket {
+	if slices.Contains(toleratedDifferences, difference) {
 		if c.result.Tolerated++; c.result.Tolerated <= maxExamples {
 			c.result.ToleratedExamples = append(c.result.ToleratedExamples, c.describeKey(p.key, difference))
 		}

@@ -36,12 +36,16 @@ const (
 	diffLibraries   = "the function libraries differ"
 )
 
-// The differences that an import cannot avoid. A check reports them as warnings, which do not prevent a switch.
+// The differences that an import cannot avoid or rule out. A check reports them as warnings, which do not prevent a
+// switch.
 const (
 	diffTopK            = "is a top-k list with other items or counts, because its counters decay at random"
 	diffLostObservation = "is a t-digest with one observation fewer, which the source counts but lost in a reload"
 	diffOpenBucket      = "is the destination of a rule whose unfinished bucket has another value"
+	diffUnreadSamples   = "is a time series named like an option of TS.RANGE, so its earlier samples were not compared"
 )
+
+var toleratedDifferences = []string{diffTopK, diffLostObservation, diffOpenBucket, diffUnreadSamples}
 
 // probeKind identifies what a probe reads.
 type probeKind int
@@ -182,6 +186,8 @@ func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bo
 		}
 	case !p.samePage(sourceReply, localReply):
 		return p.valueDifference(sourceReply, localReply)
+	case p.kind == probeOnlyLast:
+		return diffUnreadSamples
 	}
 	return ""
 }

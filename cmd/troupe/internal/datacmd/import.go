@@ -475,7 +475,7 @@ func (r *importRun) printPassedCheck(c *upstream.Check) {
 		r.printf("All %s keys are equal, including values and expiries.", cli.FormatCount(c.Keys))
 		return
 	}
-	r.printf("Warning: the estimates in %s of %s keys differ, which does not prevent the switch:\n  %s",
+	r.printf("Warning: %s of %s keys may differ, which does not prevent the switch:\n  %s",
 		cli.FormatCount(c.Tolerated), cli.FormatCount(c.Keys), strings.Join(c.ToleratedExamples, "\n  "))
 	r.printf("All other keys are equal, including values and expiries.")
 }
