@@ -218,3 +218,11 @@ func TestRestoreStaysWithinMaxmemory(t *testing.T) {
 	expectReply(t, node, "OOM", "RESTORE", "k", "0", string(mustDoAt(t, source, "DUMP", "large").Text))
 	expectReply(t, node, "OK", "RESTORE", "k", "0", string(mustDoAt(t, source, "DUMP", "small").Text))
 }
+
+func TestImportWarnsOfSort(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t).Addr, target.StartRedis8(t, "--repl-diskless-sync-delay", "0").Addr
+	runLines(t, source, "SADD s a b c|SORT s BY w:* ALPHA LIMIT 0 1 STORE first")
+	troupeImport(t, node, 0, "clients use SORT", "redis://"+source)
+	troupeImport(t, node, 0, "clients use SORT", "switch")
+}

@@ -21,6 +21,8 @@ const (
 	incrementWarning = "The source's clients use TS.INCRBY or TS.DECRBY. Without a TIMESTAMP, Redis does not " +
 		"replicate the time of such a sample, so the series will differ. Pass timestamps until the switch, or " +
 		"import as a user who may not run PSYNC."
+	sortWarning = "The source's clients use SORT. With BY, ALPHA and STORE, it can order or select elements of equal " +
+		"weight differently in the cluster. Only `troupe import check` finds such keys."
 )
 
 // settingGroup describes the settings from which commands create one kind of value.
@@ -43,6 +45,9 @@ func (si *sourceInfo) checkReplay(s *sourceConn, info map[string]string, setting
 	}
 	if hasRun(info, "ts.incrby") || hasRun(info, "ts.decrby") {
 		si.warn(incrementWarning)
+	}
+	if info["cmdstat_sort"] != "" { // hasRun would also match SORT_RO.
+		si.warn(sortWarning)
 	}
 	for _, g := range settingGroups {
 		v, err := s.query("CONFIG", "GET", g.pattern)
