@@ -119,6 +119,22 @@ func TestSwitchIgnoresHeartbeatsWithExpiry(t *testing.T) {
 	troupeImport(t, node, 0, "Switched", args...)
 }
 
+// The surplus notification of the heartbeat hides the deletion of a, which sends none with these events.
+func TestSwitchWarnsOfIgnoredCalls(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	node, source := startNode(t).Addr, target.StartRedis8(t).Addr
+	runLines(t, source, "SET a 1")
+	troupeImport(t, node, 0, "are equal", restrictSource(t, "E$", source))
+	mustDoAt(t, node, "TROUPE", "IMPORT", "COMPARE", "hb")
+	eventuallySlow(t, "the comparison", func() bool { return importStatus(t, node).Check.Done })
+	runLines(t, source, "PUBLISH __keyevent@0__:set hb|SET a 2 PXAT 1")
+	status := string(mustDoAt(t, node, "TROUPE", "IMPORT", "SWITCH").Text)
+	if !strings.Contains(status, "a write to another key may be missing") {
+		t.Errorf("the switch did not warn: %s", status)
+	}
+}
+
 func TestSwitchExplainsUncertainCalls(t *testing.T) {
 	slowtest.BeforeMerge(t)
 	t.Parallel()

@@ -129,6 +129,13 @@ func (c *checker) runFinal() error {
 	return nil
 }
 
+// ignoredWritesWarning states what activity.writesSince assumes. A source that refuses CONFIG cannot confirm it.
+const ignoredWritesWarning = "\nWarning: ignored keys were written during the switch, and only notifications tell " +
+	"such writes from others. Unless all other writers had stopped, or notify-keyspace-events included EA " +
+	"throughout, a write to another key may be missing."
+
+func hasIgnoredWrites(l *masterLink) bool { return len(l.scanner.changes.ignoredEvents()) > 0 }
+
 // switchAfterComparison makes the cluster writable if it equals the source. It cannot keep clients from writing there.
 func (a *attempt) switchAfterComparison(ctx context.Context) error {
 	if a.compared == nil {
@@ -146,6 +153,9 @@ func (a *attempt) switchAfterComparison(ctx context.Context) error {
 		s.Notifications = ""
 		s.Note = "The source still accepts writes, and they no longer reach the cluster. Make sure that no client " +
 			"connects to it again, for example by changing its password."
+		if slices.ContainsFunc(a.links, hasIgnoredWrites) {
+			s.Note += ignoredWritesWarning
+		}
 	})
 	return nil
 }
