@@ -1,6 +1,7 @@
 package robustness
 
 import (
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -56,4 +57,28 @@ func TestBackup(t *testing.T) {
 		t.Errorf("step %d was acknowledged before the backup, but the backup restores to step %d in Troupe and "+
 			"step %d in redis-server", before, step, redisStep)
 	}
+}
+
+func TestMergeOnClusterModePort(t *testing.T) {
+	slowtest.BeforeMerge(t)
+	t.Parallel()
+	const shards = 4
+	n := startCluster(t, 2, "--shards", strconv.Itoa(shards)).nodes[0]
+	run := func(addr, want string, args ...string) {
+		t.Helper()
+		host, port, _ := net.SplitHostPort(addr)
+		p := launch(t, nil, append(args, "--host", host, "--port", port)...)
+		if code := p.exitCode(t); code != 0 || !strings.Contains(p.stdout.String(), want) {
+			t.Fatalf("%v exited with %d, want %q:\n%s%s", args, code, want, p.stdout.String(), p.stderr.String())
+		}
+	}
+	for i := range shards {
+		n.mustDo("SET", keyInShard("k", i, shards), "v")
+	}
+	file := filepath.Join(t.TempDir(), "dump.rdb")
+	run(n.addr(), "Saved 4 keys", "backup", file)
+	n.mustDo("FLUSHALL")
+	run(n.clusterModeAddr(), "would add 4 keys", "restore", file, "--merge", "--dry-run")
+	run(n.clusterModeAddr(), "Added 4 keys", "restore", file, "--merge")
+	run(n.clusterModeAddr(), "Wrote 4 keys", "restore", file, "--match", "*k*", "--overwrite", "--yes")
 }
