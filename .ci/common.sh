@@ -1,4 +1,5 @@
-# Functions that .ci/run and .ci/nightly share. Both need Debian with Go and micromamba, and install everything else.
+# Functions that .ci/run, .ci/nightly and bench/publish/run share. They need Debian with Go and micromamba, and install
+# everything else.
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
@@ -43,7 +44,11 @@ install_test_programs() {
   # Debian's redis.conf must start a node. The file is copied because only root may read it.
   export TROUPE_DEBIAN_CONF=$scratch/redis.conf
   $sudo cat /etc/redis/redis.conf >"$TROUPE_DEBIAN_CONF"
+  install_redis_and_valkey
+}
 
+# install_redis_and_valkey sets TROUPE_REDIS8_SERVER and TROUPE_VALKEY_SERVER, unless they are set.
+install_redis_and_valkey() {
   step "from conda-forge: Redis 8.8 and Valkey 9.1, the oracles of the differential tests"
   # Each has its own prefix and stays off PATH, because both packages install a redis-server.
   if [ -z "${TROUPE_REDIS8_SERVER:-}" ]; then
@@ -56,6 +61,13 @@ install_test_programs() {
   fi
   "$TROUPE_REDIS8_SERVER" --version
   "$TROUPE_VALKEY_SERVER" --version
+}
+
+# install_job_queues installs the libraries of bench/load/apps. BullMQ goes to $scratch/npm/node_modules.
+install_job_queues() {
+  step "BullMQ from npm, and Sidekiq and Celery from Debian"
+  from_debian ruby-sidekiq python3-celery procps
+  npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$scratch/npm" bullmq@6.7.12 ioredis@5.9.2
 }
 
 # The packages that run under the race detector.

@@ -43,7 +43,7 @@ var allowedImporters = map[string][]string{
 	"github.com/prometheus/client_golang":     {"gateway/admin/metrics"},
 	"github.com/prometheus/common":            {"gateway/admin/metrics"},
 	"github.com/redis/go-redis/v9":            {"bench"},
-	"github.com/spf13/cobra":                  {"bench/scale", "cmd/troupe"},
+	"github.com/spf13/cobra":                  {"bench/publish", "bench/scale", "cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},
 	"github.com/tidwall/btree":                {"shard/data/jsondoc", "shard/search", "shard/types/timeseries"},
 	"github.com/tidwall/redcon":               {"shard/reply", "gateway/resp/client", "bench/load/resptest"},

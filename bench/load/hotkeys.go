@@ -17,8 +17,8 @@ import (
 // minAppProcesses gives an application the same processes for one node as for three, so that the runs are comparable.
 const minAppProcesses = 3
 
-// gatherTime is how long a cluster with automatic placement gets to adapt to a workload. The peers get it too,
-// because an application becomes faster as its runtime compiles it.
+// gatherTime is how long a cluster with automatic placement gets to adapt to a workload. With an application, a Redis
+// peer gets it too, because an application becomes faster as its runtime compiles it.
 const gatherTime = 15 * time.Second
 
 func hotKeyNames() (names []string) {
@@ -95,6 +95,9 @@ func (r *run) runHotKeys(ctx context.Context, w hotkey.Workload) error {
 		}
 	}
 	for i := 0; i < len(sessions) && r.cfg.Placement == "auto"; i++ {
+		if r.sides[i].redisPeer && slices.Contains(hotKeyNames(), w.Name) {
+			continue
+		}
 		_, err := r.measureRound(ctx, r.sides[i], sessions[i], workload.Workload{Name: w.Name},
 			drive.Limit{Duration: gatherTime}, w.Name+" warming up")
 		if err != nil {

@@ -72,6 +72,7 @@ type side struct {
 	*target.Group
 	started   *target.Started // nil unless this run started the servers
 	tls       *target.TLS
+	redisPeer bool
 	slotAware bool
 	hashTags  bool
 	roundTrip time.Duration // measured without load
@@ -185,7 +186,7 @@ func (r *run) startPeer(ctx context.Context, peer string) (err error) {
 	if plain {
 		c.Launch.TLS = nil
 	}
-	s := &side{tls: c.Launch.TLS, hashTags: c.HashTags}
+	s := &side{tls: c.Launch.TLS, redisPeer: kind != PeerTroupe, hashTags: c.HashTags}
 	switch kind {
 	case PeerRedis:
 		s.started, err = target.StartPeer(ctx, peer, binary, maxClients, s.tls, c.PeerModules...)

@@ -26,7 +26,7 @@ const megabyte = 1_000_000
 
 // operationsConfig holds the flags of the subcommand operations.
 type operationsConfig struct {
-	binary, redis              string
+	binary, redis, out         string
 	megabytes, missedMegabytes int
 	operations                 []string
 	rtt, timeout               time.Duration
@@ -62,6 +62,7 @@ func operationsCommand() *cobra.Command {
 		"`names` of what to measure; drain needs join, and restore needs export")
 	f.DurationVar(&cfg.rtt, "rtt", 0, "delay to add to every round trip; needs Linux and root")
 	f.DurationVar(&cfg.timeout, "timeout", 30*time.Minute, "time limit for each operation")
+	f.StringVar(&cfg.out, "out", "", "write the durations and the longest waits to this JSON `file`")
 	f.BoolVar(&cfg.verbose, "verbose", false, "print the nodes' logs and the time of the longest wait")
 	return cmd
 }

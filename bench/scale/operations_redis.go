@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/troupedb/troupe/bench/load/report"
 )
 
 // measureRedis measures the equivalents of the selected operations on one Redis server that has all of the data.
@@ -48,7 +50,8 @@ func (r *operationsRun) loadRedis(ctx context.Context) (err error) {
 	if r.redisLoad, err = r.startStopped(ctx, r.data.keys()); err != nil {
 		return err
 	}
-	seconds := fmt.Sprintf("%.2f", r.redisLoad.micros*float64(r.data.keys())/1e6)
+	seconds := report.Value(r.redisLoad.micros * float64(r.data.keys()) / 1e6)
+	r.results["Redis: load"] = measurement{seconds: seconds}
 	fmt.Fprintf(r.stdout, rowFormat, "Redis: load", seconds, "-", "-", "-", "-", "-")
 	return r.data.check(ctx, r.gateway())
 }

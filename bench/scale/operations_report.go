@@ -1,8 +1,12 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"os"
 	"time"
+
+	"github.com/troupedb/troupe/bench/load/report"
 )
 
 const rowFormat = "%-20v %8v %13v %8v %7v %8v %12v\n"
@@ -60,4 +64,17 @@ func (r *operationsRun) printComparisons() {
 		line("longest wait, apart from a failover or a restart of the cluster: %v, in %s",
 			r.results[worst].longestWait.Round(time.Millisecond), worst)
 	}
+}
+
+// save writes the file of --out, which maps the names of the rows to their results.
+func (r *operationsRun) save() error {
+	rows := map[string]report.Operation{}
+	for name, m := range r.results {
+		rows[name] = report.Operation{Seconds: float64(m.seconds), LongestWaitSeconds: m.longestWait.Seconds()}
+	}
+	text, err := json.MarshalIndent(rows, "", "  ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(r.out, text, 0o644)
 }

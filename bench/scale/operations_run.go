@@ -66,7 +66,10 @@ func runOperations(ctx context.Context, cfg operationsConfig, stdout, stderr io.
 		}})
 	}
 	r.printComparisons()
-	return err
+	if err != nil || cfg.out == "" {
+		return err
+	}
+	return r.save()
 }
 
 // withServers starts n servers, calls f and kills them.

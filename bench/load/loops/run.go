@@ -16,12 +16,21 @@ import (
 // Run runs the benchmark that cfg describes. It writes the table to stdout, and progress to stderr. If it fails or ctx
 // is cancelled, it still reports the finished workloads.
 func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) error {
-	if err := cfg.validate(); err != nil {
+	result, err := Measure(ctx, cfg, stderr)
+	if len(result.Rows) == 0 {
 		return err
+	}
+	return errors.Join(err, result.WriteTable(stdout))
+}
+
+// Measure is like Run, but returns the results instead of printing them.
+func Measure(ctx context.Context, cfg Config, stderr io.Writer) (report.Loops, error) {
+	if err := cfg.validate(); err != nil {
+		return report.Loops{}, err
 	}
 	loads, err := cfg.loads()
 	if err != nil {
-		return err
+		return report.Loops{}, err
 	}
 	// With more threads than it needs, the client would waste CPU time on waking them.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS((cfg.Loops + loopsPerClientThread - 1) / loopsPerClientThread))
@@ -30,10 +39,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) error {
 		fmt.Fprintf(stderr, "%s (%d of %d)\n", loads[i].Name, i+1, len(loads))
 		err = measure(ctx, &cfg, loads[i], &result)
 	}
-	if len(result.Rows) == 0 {
-		return err
-	}
-	return errors.Join(err, result.WriteTable(stdout))
+	return result, err
 }
 
 // measure starts the three setups, adds a row for one load to result, and stops them. Every load gets new nodes, so
@@ -88,7 +94,7 @@ func (s *setup) start(ctx context.Context, cfg *Config, l load) (err error) {
 		flags = append(flags, "--shards="+strconv.Itoa(s.shards))
 	}
 	if l.persistent {
-		flags = append(flags, "--dir={dir}")
+		flags = append(flags, target.LogFlags()...)
 	}
 	job := drive.Job{
 		Workload: l.Workload, Shape: cfg.shape(), Pipeline: cfg.Pipeline, Clients: clientsPerLoop * cfg.Loops,

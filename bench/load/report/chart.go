@@ -199,6 +199,7 @@ svg { --ground: #14171b; --text: #e6e9ed; --soft: #9aa4af; --grid: #2b3138; --ta
 polyline { stroke-width: 2; stroke-linejoin: round } polyline.grid { stroke: var(--grid); stroke-width: 1 }
 polyline.target { fill: none; stroke: var(--target) } polyline.peer0 { fill: none; stroke: var(--peer0) } polyline.peer1 { fill: none; stroke: var(--peer1) }
 polyline.peer2 { fill: none; stroke: var(--peer2) } polyline.dashed { stroke-dasharray: 4 3; stroke-width: 1.5 }
+polyline.mark { stroke: var(--text); stroke-width: 1 }
 text.middle { text-anchor: middle } text.small { font-size: 10px } text.section { font-size: 14px; font-weight: 600 }
 </style>
 <rect class="ground" width="{{.Width}}" height="{{.Height}}"/>

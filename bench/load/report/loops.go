@@ -35,16 +35,20 @@ type Throughput struct {
 // minCoresPerNode is the CPU share that each node of the control must have received for a round to count.
 const minCoresPerNode = 0.85
 
+// Counts reports whether the machine was idle enough for a round to count.
+func (r *Loops) Counts(round LoopsRound) bool { return round.Control.Cores >= r.minCores() }
+
+func (r *Loops) minCores() float64 { return minCoresPerNode * float64(r.Loops) }
+
 // WriteTable writes a line for each workload. A figure is the median over the rounds that count, and a ratio compares
 // measurements of the same round. The control's cores are the median over all rounds, to explain those that do not.
 func (r *Loops) WriteTable(w io.Writer) error {
-	minCores := minCoresPerNode * float64(r.Loops)
 	loops, nodes := fmt.Sprintf("%d loops", r.Loops), fmt.Sprintf("%d nodes", r.Loops)
 	cells := [][]string{{"Workload", "1 loop, ops/s", loops, "cores", nodes, "cores", "rounds"}}
 	for _, row := range r.Rows {
 		var one, several, severalCores, control, controlCores []float64
 		for _, round := range row.Rounds {
-			if base := round.OneLoop.OpsPerSecond; round.Control.Cores >= minCores {
+			if base := round.OneLoop.OpsPerSecond; r.Counts(round) {
 				one = append(one, base)
 				several = append(several, ratio(round.SeveralLoops.OpsPerSecond, base))
 				severalCores = append(severalCores, round.SeveralLoops.Cores)
@@ -63,6 +67,6 @@ func (r *Loops) WriteTable(w io.Writer) error {
 		"The node with %s has %d shards. A round counts only if the separate\n"+
 		"nodes received %.1f cores, so run the benchmark on an otherwise idle machine.\n",
 		r.Version, r.Machine.OS, r.Machine.Arch, r.Machine.CPUs, r.Pipeline, align(cells), loops, nodes, loops,
-		r.Shards, minCores)
+		r.Shards, r.minCores())
 	return err
 }

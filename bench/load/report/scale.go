@@ -31,6 +31,12 @@ func (v Value) MarshalJSON() ([]byte, error) {
 	return json.Marshal(float64(v))
 }
 
+// UnmarshalJSON implements json.Unmarshaler.
+func (v *Value) UnmarshalJSON(text []byte) error {
+	*v = Unknown() // Decoding null leaves a number unchanged.
+	return json.Unmarshal(text, (*float64)(v))
+}
+
 // String formats v with about three significant digits and at most two decimals.
 func (v Value) String() string {
 	switch {
@@ -160,6 +166,12 @@ type FailureCost struct {
 	ChangeCost
 	// ServeSeconds is the time until every shard had acknowledged a write.
 	ServeSeconds Value `json:"serve_seconds"`
+}
+
+// Operation is one result of the subcommand operations of bench/scale.
+type Operation struct {
+	Seconds            float64 `json:"seconds"`
+	LongestWaitSeconds float64 `json:"longest_wait_seconds,omitempty"` // of a write; 0 if no client was writing
 }
 
 // section is a group of metrics, which is one table in the text and one group of panels in the chart.

@@ -36,8 +36,10 @@ func (s *Scale) WriteHTML(w io.Writer) error { return s.layout().write(w, "page"
 func (s *Scale) layout() chart {
 	c := chart{
 		Width: chartWidth, Title: "Cost by number of nodes",
-		Subtitle: fmt.Sprintf("%s, %s. Commands go through all gateways (solid lines) or through one (dashed lines).",
-			s.Started.UTC().Format("2006-01-02 15:04 UTC"), s.Machine),
+		Subtitle: fmt.Sprintf("%s, %s.", s.Started.UTC().Format("2006-01-02 15:04 UTC"), s.Machine),
+	}
+	if slices.ContainsFunc(s.clusters(), (*Cluster).usedOneGateway) {
+		c.Subtitle += " Commands go through all gateways (solid lines) or through one (dashed lines)."
 	}
 	for i, b := range s.Builds {
 		if len(b.Clusters) > 0 {
@@ -61,6 +63,10 @@ func (s *Scale) layout() chart {
 	}
 	c.Height = top + chartMargin
 	return c
+}
+
+func (c *Cluster) usedOneGateway() bool {
+	return slices.ContainsFunc(c.Commands, func(cost CommandCost) bool { return cost.OneGateway })
 }
 
 // panels groups the section's metrics by the panel that shows them.

@@ -24,6 +24,10 @@ func TroupeLaunch(program string, flags ...string) Launch {
 	}, flags...)}
 }
 
+// LogFlags returns the flags that make a node log every change to disk. A directory alone does not, because the
+// environment of a child server turns persistence off.
+func LogFlags() []string { return []string{"--dir={dir}", "--appendonly=yes"} }
+
 // TroupeCluster is a cluster of Troupe nodes that run as children of this process. No method waits for the cluster to
 // react to a change; callers poll Status for that. A TroupeCluster is not safe for concurrent use.
 type TroupeCluster struct {

@@ -152,7 +152,7 @@ func configureLaunch(cfg *load.Config) error {
 	}
 	cfg.Launch = target.TroupeLaunch(program)
 	if cfg.Persist {
-		cfg.Launch.Args = append(cfg.Launch.Args, "--dir={dir}")
+		cfg.Launch.Args = append(cfg.Launch.Args, target.LogFlags()...)
 	}
 	if cfg.SlotAware { // Such clients keep one slot map for a whole measurement.
 		cfg.Launch.Args = append(cfg.Launch.Args, "--auto-split=no")
