@@ -105,7 +105,7 @@ func TestSplitDuringImport(t *testing.T) {
 	c := startCluster(t, 2, append([]string{"--shards", "2"}, withDebug...)...)
 	first, source := c.nodes[0], startRedis(t).Addr
 	mustDoAt(t, source, "DEBUG", "POPULATE", "20", "large", "200000") // Each value spans several batches.
-	// Database 1 only makes the load last. It is too large to compare, so its keys are counted and then deleted.
+	// Database 1 only prolongs the load. It is too large to compare, so its keys are counted and then deleted.
 	ballast := dialAndRun(t, source, "SELECT 1", "DEBUG POPULATE 50000 key 1000")
 	host, port, _ := net.SplitHostPort(source)
 	first.mustDo("REPLICAOF", host, port)

@@ -20,7 +20,8 @@ import (
 
 // A replica that loses contact with its primary tells the leader, which then dials the primary's peer port. The kernel
 // accepts that connection however busy the process is, so load causes no failover. If the dial is refused or times out,
-// the leader proposes an early failover. A process that hangs is failed over only once its catalog lease has expired.
+// or the host is unreachable, the leader proposes an early failover. A process that hangs is failed over only once its
+// catalog lease has expired.
 
 // probeTimeout is how long the leader waits for a suspect's machine to accept a connection.
 const probeTimeout = 300 * time.Millisecond

@@ -17,8 +17,8 @@ type Stamp struct{ Generation, Digest uint64 }
 // StampOf returns the stamp of a table.
 func StampOf(table *keyspace.Definitions) Stamp { return Stamp{table.Generation(), table.Digest()} }
 
-// Compare orders stamps by age. If shards disagree, the table with the highest stamp is the valid one. The digest only
-// makes that choice the same everywhere.
+// Compare orders stamps from oldest to newest. If shards disagree, the table with the highest stamp is the valid one.
+// The digest only makes that choice the same everywhere.
 func (s Stamp) Compare(other Stamp) int {
 	return cmp.Or(cmp.Compare(s.Generation, other.Generation), cmp.Compare(s.Digest, other.Digest))
 }

@@ -213,8 +213,8 @@ func (e *Engine) runUnblocked() {
 	done = true
 }
 
-// runWaiter resumes a waiter whose turn has come. It returns false if that is a command which is too slow for this
-// goroutine, and which is therefore still at the head of its queue.
+// runWaiter resumes a waiter whose turn has come. It returns false if the waiter is a command that is too slow for this
+// goroutine. That command stays at the head of its queue.
 func (e *Engine) runWaiter(w locks.Waiter) bool {
 	if w.Run == nil {
 		if w.Owner != sealOwner {
@@ -234,8 +234,8 @@ func (e *Engine) runWaiter(w locks.Waiter) bool {
 	return true
 }
 
-// resumeTask runs the saga's waiting task if that has all of its locks, unless the key patterns have since ruled out
-// its keys.
+// resumeTask runs the saga's waiting task once the task has all of its locks, unless a change of the key patterns has
+// invalidated its keys.
 func (e *Engine) resumeTask(saga SagaID) {
 	b := e.branches.live.Get(saga)
 	if b == nil || b.waitingTask == nil || e.branches.locks.WaitingFor(uint64(saga)) != nil {
@@ -249,7 +249,7 @@ func (e *Engine) resumeTask(saga SagaID) {
 	}
 }
 
-// resendNotifications repeats the wounds of a seal, and the notifications of sagas that are overdue.
+// resendNotifications again wounds the sagas that delay a seal, and repeats the notifications of overdue sagas.
 func (e *Engine) resendNotifications(now int64) {
 	if e.assignment.sealing {
 		e.branches.woundForSeal()
@@ -481,7 +481,7 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 		e.notifyShadowAndScans()
 	}
 	e.unstage(b)
-	// A saga whose commit has been lost ends with TaskAbort, although its client may have its reply.
+	// If its commit message is lost, a saga can end here with TaskAbort although its client has received a reply.
 	if kind != TaskRetry && !b.readOnly {
 		e.stampLockedKeys(b.saga)
 	}

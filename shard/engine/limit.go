@@ -24,7 +24,8 @@ const (
 	// LargeInput is for a round that fetches a program's input. Only the node's room for calls limits its replies.
 	LargeInput
 	// Unlimited is for steps that copy each value only once. Their replies cannot be larger than the data, so they need
-	// no limit.
+	// no limit. A whole call has this class only if it comes from an upstream server, which has already executed it.
+	// Such a call must not be refused.
 	Unlimited
 )
 

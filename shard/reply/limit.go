@@ -11,7 +11,8 @@ import (
 // incomplete reply.
 
 // Undone ends the text of an error for a limit on work or memory that Redis does not have. A client that was written
-// for Redis does not expect such an error, so it undoes the whole transaction or script, and becomes its reply.
+// for Redis does not expect such an error, so Troupe undoes the whole transaction or script and replies with the error
+// alone.
 const Undone = "; nothing was done"
 
 // LimitError returns the error in out if that is a single reply whose text ends with Undone, and "" otherwise.

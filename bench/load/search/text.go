@@ -22,7 +22,7 @@ const (
 )
 
 const (
-	// frequentWord is in one of about frequentEvery definitions of WordNet.
+	// frequentWord occurs in about one in every frequentEvery of WordNet's definitions.
 	frequentWord, frequentEvery = "used", 23
 	// rangeWidth selects about a hundred documents.
 	rangeWidth = 10_000

@@ -6,10 +6,10 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// canSpare reports whether m may stop because of a bad disk or its slowness: each of its shards has a replica, and a
-// quorum remains even if all members that are down are voters. Every other member must be up, or be down without shards
-// and for another reason. Disks often fill together, and this rule lets at most one node stop for that, so that reads
-// continue.
+// canSpare reports whether m may stop because it is slow or has a bad disk: each of its shards has a replica, and a
+// quorum remains even if all members that are down are voters. Any other member that is down must have no shards, and
+// must be down for a different reason. Disks often fill together, and this rule lets at most one node stop for that, so
+// that reads continue.
 func (s *State) canSpare(m *Member) bool {
 	absent := 1
 	for i := range s.members {

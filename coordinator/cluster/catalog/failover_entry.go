@@ -14,8 +14,9 @@ import (
 //
 // The leader first seals the log (see package failover), and adds the cut and the reporters to the entry. All reporters
 // cut the log at the same position, so no transaction is torn between them, and those that hold the same shard have
-// identical copies. They all stay in its set, and the others become stale. A shard that the primary was not allowed to
-// open yet does not depend on the log, so its whole set stays without a report (bench/models/inherit.pml).
+// identical copies. They all stay in the shard's in-sync set, and its other replicas become stale. A shard that the
+// primary was not allowed to open yet does not depend on the log, so its replicas stay in sync without a report
+// (bench/models/inherit.pml).
 //
 // A promotion of last resort has no seal: the first candidate applies everything that it has, and the other copies
 // leave the sets.
@@ -180,7 +181,7 @@ func (s *State) checkReports(f failover) Refusal {
 
 // successors returns the running replicas of sh that have identical copies of it after a failover.
 //
-// Only one candidate qualifies without a cut, because each node would then keep a different part of the log. The nodes
+// Without a cut, only one candidate qualifies, because each node keeps a different part of the log. The nodes
 // cannot tell a cut of 0 from a promotion of last resort.
 func (s *State) successors(sh *shard, f failover) topology.MemberSet {
 	hasReported := func(m *Member) bool { return slices.Contains(f.GetReporters(), uint32(m.IncarnationID)) }

@@ -113,8 +113,8 @@ func (mgr *Manager) assertLeaseExpired(primary topology.IncarnationID) {
 
 // closedLinkGrace is how long a link must have been closed before its primary is suspected. It lets a primary that has
 // closed the link on purpose drop the replica first, and keeps a replica that is failing together with its primary from
-// being promoted. It is shorter than promotionDelay by more than a tick, so the two normally overlap on a busy link. On
-// an idle link it can delay the promotion, because promotionDelay runs from the last acknowledgement, which may have
+// being promoted. It is shorter than promotionDelay by more than a tick, so it normally adds no delay on a busy link.
+// On an idle link it can delay the promotion, because promotionDelay runs from the last acknowledgement, which may have
 // been sent a tick before the link closed.
 const closedLinkGrace = 200 * time.Millisecond
 

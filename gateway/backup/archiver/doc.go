@@ -2,5 +2,6 @@
 //
 // Every node has a Service. It responds to the leader's requests, uploads the changes of the node's shards from their
 // backlogs, and writes their base backups. On the catalog's leader, its actor also drives a
-// rounds.Leader. No client, lock or event loop ever waits for the store.
+// rounds.Leader. No event loop waits for the store. The only command that does is a flush, which waits briefly for its
+// restore point.
 package archiver

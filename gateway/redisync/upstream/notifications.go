@@ -18,9 +18,9 @@ import (
 )
 
 const (
+	eventPrefix = "__keyevent@"
 	// eventPattern matches the channels of all key events. Such a channel is named __keyevent@DB__:EVENT, and its
 	// messages are keys.
-	eventPrefix  = "__keyevent@"
 	eventPattern = eventPrefix + "*__:*"
 	// pingInterval is how often a subscriber sends PING. The replies show that the connection works, and that all
 	// earlier notifications have arrived.
@@ -79,7 +79,7 @@ func (c *changedKeys) ignore(keys ignoredKeys) {
 	c.ignored, c.ignoredCounts = keys, map[string]int64{}
 }
 
-// ignoredEvents returns the number of events in each group for the keys of the last call of ignore, since that call.
+// ignoredEvents returns the number of events in each group for the ignored keys, since ignore was last called.
 func (c *changedKeys) ignoredEvents() map[string]int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,8 +146,8 @@ func (c *changedKeys) putBack(keys [keyspace.Databases][]string) {
 }
 
 // startListening subscribes to the master's notifications, and does so again after each failure until the attempt
-// ends. It fails only if the master forbids the subscription. The import can do without one, which a server that has
-// reached maxmemory refuses.
+// ends. It fails only if the master forbids the subscription. A server at maxmemory refuses subscriptions too, but the
+// import can then continue without notifications.
 func (s *scanner) startListening() error {
 	conn, err := s.subscribe()
 	if isRefusal(err) {
@@ -200,7 +200,7 @@ func (s *scanner) listen(conn *sourceConn) error {
 		s.changes.update(func(n *notificationState) { n.pongs, n.interruptions = n.pings, n.interruptions+1 })
 	}()
 	pinger.Go(func() {
-		// Errors of writes are not reported here, because the read below then fails too. Sentinels announce a failover
+		// Write errors are not reported here, because the read below then fails too. Sentinels announce a failover
 		// on helloChannel, which is silent if the source has none.
 		for err := conn.send("SUBSCRIBE", helloChannel); err == nil && sleep(ctx, pingInterval) == nil; {
 			s.changes.update(func(n *notificationState) { n.pings++ })

@@ -2,8 +2,8 @@
 // Scalable, In-Memory Time Series Database" (VLDB 2015). The layout of the bits is that of RedisTimeSeries, because RDB
 // files contain it. It was determined from DUMP payloads.
 //
-// Bits fill each byte from its lowest one, and so do the bits of a number. The first sample of a chunk is not encoded.
-// Each later one is the change of the interval between timestamps, followed by the XOR with the previous value:
+// Bytes and numbers are both written with the least significant bit first. The first sample of a chunk is not encoded.
+// Each later one is the delta-of-delta of its timestamp, followed by the XOR with the previous value:
 //
 //	interval   0                               unchanged
 //	           n ones · 0 · change             a signed number of 5, 8, 11, 15 or 32 bits, for n from 1 to 5

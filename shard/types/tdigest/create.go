@@ -90,7 +90,7 @@ func ParseCompression(arg []byte) (compression int, err reply.Error) {
 }
 
 // CompressionLimitError returns the error for a compression above centroid.MaxCompression. It adds the limit to
-// allocationErr, unless the digest would take hundreds of gigabytes, so that RedisBloom fails as well.
+// allocationErr, unless the digest would take hundreds of gigabytes, in which case RedisBloom fails as well.
 func CompressionLimitError(allocationErr reply.Error, compression int) reply.Error {
 	if compression > math.MaxInt32 {
 		return allocationErr

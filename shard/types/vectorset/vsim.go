@@ -74,7 +74,8 @@ type similarity struct {
 	withScores, withAttributes bool
 }
 
-// longOption is the value of COUNT, EF or FILTER-EF from which a search of a large set takes several milliseconds.
+// longOption is the value of COUNT, EF or FILTER-EF at or above which a search of a large set takes several
+// milliseconds.
 const longOption = 2000
 
 // isLongSearch looks only for keywords, because mistaking a name for one merely makes the command take a slower path.
@@ -204,7 +205,7 @@ func (q *similarity) parseOption(args *arguments) reply.Error {
 	return ""
 }
 
-// withinEpsilon returns those of the sorted matches that are near enough.
+// withinEpsilon returns the matches that are within epsilon. They must be sorted.
 func (q *similarity) withinEpsilon(matches []hnsw.Match) []hnsw.Match {
 	return matches[:sort.Search(len(matches), func(i int) bool {
 		return matches[i].Distance()/vector.MaxDistance > float32(q.epsilon)

@@ -15,13 +15,13 @@ import (
 )
 
 // File is a node's snapshot file, which holds the keys of the whole cluster. An existing file is never overwritten if
-// it holds data that the cluster has not loaded. If such a file has the configured name, File uses the first free name
-// among dump-1.rdb, dump-2.rdb and so on. File is safe for concurrent use, except that calls to Write must not overlap,
-// and neither may calls to Unloaded.
+// it holds data that the cluster has not loaded. If such a file has the configured name, File uses the first of
+// dump-1.rdb, dump-2.rdb and so on that is missing or obsolete. File is safe for concurrent use, except that calls to
+// Write must not overlap, and neither may calls to Unloaded.
 type File struct {
 	disk      vfs.Disk
 	dir, name string
-	// used is the number of names up to the last one that had a file. It is maxNames until Unloaded has tried them all.
+	// used is one more than the highest index that had a file. It is maxNames until Unloaded has tried them all.
 	used int
 
 	mu      sync.Mutex
@@ -113,7 +113,7 @@ func (f *File) target(current Lineage) (string, error) {
 			return "", err
 		}
 	}
-	return "", fmt.Errorf("%s and its %d alternative names are all in use", f.path(0), maxNames)
+	return "", fmt.Errorf("%s and its %d alternative names are all in use", f.path(0), maxNames-1)
 }
 
 // Write saves a snapshot, which the write function produces. current is the lineage of the snapshot's data. The old
