@@ -18,6 +18,26 @@ var gatherScenarios = []*Scenario{
 	gathering("backups-on-disk", Scenario{backups: true, Sync: "always"}, bySetting(crashOne, gracefulRestart)),
 	gathering("by-policy", Scenario{Nodes: []int{3}, maxMemory: []string{"16mb", "16mb", "16mb"}},
 		byPolicy(crashOne, pause, isolate, resetConnections)),
+	{
+		Name: "blackout-while-gathering", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", placement: "auto",
+		shards: 128, faults: []fault{blackoutWhileGathering}, clients: 2, faultCount: 1,
+	},
+}
+
+// blackoutWhileGathering cuts all power after shards have been moving for longer than a recovery point stays valid. The
+// syncs are slow enough that a move is likely to finish while a point is being taken.
+func blackoutWhileGathering(c *cluster) {
+	const maxRollbackDuringMoves = 5 * time.Second // according to docs/guarantees.md
+	if _, ok := c.layoutAtRecoveryPoint(); !ok {
+		return
+	}
+	c.setSyncTime(c.between(20*time.Millisecond, 100*time.Millisecond), c.machines...)
+	c.insist(c.shuffled()[0], "CONFIG", "SET", "placement", "dense")
+	time.Sleep(c.between(7*time.Second, 10*time.Second))
+	c.repairDisks()
+	c.cutRemainingPower(time.Now().Add(maxRollback - maxRollbackDuringMoves))
+	c.restartStopped()
+	c.expectRollback()
 }
 
 // gathering completes a scenario. It has few clients, so that many seeds can run.

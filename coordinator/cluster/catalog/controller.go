@@ -132,6 +132,7 @@ type Controller struct {
 	settledAt        int64   // when the members and their capacities will have been stable for settleTime
 	requestedUntil   int64   // loadMoveInterval after the last call to Rebalance
 	snapshots        snapshotHold
+	points           pointHold
 	lastLoadMoveAt   int64
 	movedForLoad     bool
 	imbalancedSince  int64 // when the plan first contained load-balancing moves; valid if imbalanced is set
@@ -240,6 +241,7 @@ func (c *Controller) observe(s *State, v View) {
 		c.membersChangedAt = v.Now
 	}
 	c.snapshots.observe(s, v)
+	c.points.observe(s, v.Now)
 	slowSyncs := v.Raft.SyncTime >= slowSyncTime && v.Now >= c.requestedUntil
 	if !slices.Equal(members, c.members) || !slices.Equal(capacities, c.capacities) || slowSyncs {
 		c.members, c.capacities, c.settledAt, c.splits.stableSince = members, capacities, v.Now+settleTime, v.Now

@@ -136,7 +136,8 @@ func (c *Controller) trackImbalance(plan []placement.Step, now int64) {
 // balance loads also require a sustained imbalance. Traffic is balanced in rounds, while nothing else is moving,
 // because it must be measured again after a move.
 func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, moving bool) bool {
-	switch settled := !s.paused && v.Now >= c.settledAt && !c.snapshots.applies(s, v.Now); reason {
+	settled := !s.paused && v.Now >= c.settledAt && !c.snapshots.applies(s, v.Now) && !c.points.applies(v.Now)
+	switch reason {
 	case placement.Repair:
 		return true
 	case placement.Evacuate:
