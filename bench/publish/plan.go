@@ -21,7 +21,7 @@ type piece struct {
 
 // run is one invocation of a benchmark.
 type run struct {
-	// name identifies the result. Runs whose names agree up to a slash form a set, which the tables treat as one run.
+	// name identifies the result. The tables merge the results of runs named SET/PART that have the same SET.
 	name    string
 	measure func(*workspace, context.Context, run) (result, error)
 	args    []string

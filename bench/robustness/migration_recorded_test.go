@@ -38,7 +38,8 @@ func TestImportOfModules(t *testing.T) {
 	if out := troupeImport(t, node, 0, "top-k lists", "redis://"+addr, "--yes"); strings.Contains(out, "settings") {
 		t.Errorf("equal settings caused a warning:\n%s", out)
 	}
-	troupeImport(t, node, 0, "Warning: 1 of", "check") // single:reloaded
+	troupeImport(t, node, 0, "Warning: 1 of", "check")
+	troupeImport(t, node, 0, "single:reloaded", "check")
 	got, want := readModules(t, node), readModules(t, addr)
 	for _, key := range []string{"single:before", "single:during", "single:reloaded"} { // Redis cannot rank these.
 		delete(got, key)

@@ -230,7 +230,8 @@ redis.call('INCR', KEYS[1])
 	c.do(append([]any{"EVAL", guard + script, 1, fmt.Sprint("steps:", c.id), c.step}, args...)...)
 }
 
-// name returns a name that belongs to one step of this client. It is a single word for a search.
+// name returns a name that is unique to this client and step. It adds no punctuation, because a search index would
+// split the name there.
 func (c *soakClient) name(prefix string, step int) string {
 	return fmt.Sprintf("%s%dx%d", prefix, c.id, step)
 }

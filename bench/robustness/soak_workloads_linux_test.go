@@ -19,7 +19,7 @@ func (c *soakClient) queuedJobs() int {
 	return length
 }
 
-// produce adds a job. Like the scripts of real job queues, those of this one compute their keys.
+// produce adds a job. Its script uses undeclared keys, as the scripts of real job queues do.
 func (c *soakClient) produce() {
 	const add = `redis.call('HSET', ARGV[2], 'producer', ARGV[3], 'number', step, 'payload', string.rep('x', 200))
 redis.call('LPUSH', 'queue:waiting', ARGV[2])`

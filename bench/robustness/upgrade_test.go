@@ -41,7 +41,7 @@ func (r troupeRelease) use(cmd *exec.Cmd) {
 
 const (
 	upgradeShards = 6
-	// tooNew is part of the error with which a release refuses the files of a later one.
+	// tooNew appears in the error that a binary reports for files from a newer cluster version.
 	tooNew = "a later release of Troupe wrote it"
 )
 

@@ -189,7 +189,8 @@ func TestDamagedArchive(t *testing.T) {
 	target.expect("2", "INCR", "kept")
 }
 
-// The remains of a deleted archive, and an interrupted prune, have manifests that name points which no longer exist.
+// TestListOfDeletedPoints checks that `troupe backup list` does not report deleted points as restorable. Manifests can
+// still refer to such points after a partial deletion of the archive or an interrupted prune.
 func TestListOfDeletedPoints(t *testing.T) {
 	node, dir := newArchivingNode(t)
 	node.awaitPoint(dir)

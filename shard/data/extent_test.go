@@ -66,7 +66,7 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 	}
 }
 
-// TestExtentsShareNoPage verifies that discarding an extent cannot affect another one, with each size of page.
+// TestExtentsShareNoPage verifies for each page size that discarding an extent cannot erase a neighboring extent.
 func TestExtentsShareNoPage(t *testing.T) {
 	if extentPage != os.Getpagesize() {
 		t.Errorf("extents assume pages of %d bytes, want %d", extentPage, os.Getpagesize())
