@@ -4,8 +4,6 @@
 // The plan consists of named pieces, each of which has several runs of `troupe bench` or bench/scale. The medians of
 // each run are saved as soon as it ends, in a file that belongs to one commit and one machine. The tables and charts
 // depend only on that file.
-//
-// The page does not have markers for the generated tables yet, so drawing fails. Measure with --no-draw until it does.
 package main
 
 import (

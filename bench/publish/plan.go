@@ -59,7 +59,7 @@ const (
 	redisAndValkey = redis + ",redis=valkey"
 )
 
-// plan returns all pieces. Together, they should take about 25 minutes on two cores.
+// plan returns all pieces. Together, they take about 35 minutes on two cores.
 func plan() []piece {
 	return []piece{
 		{"apps", applicationRuns()},
