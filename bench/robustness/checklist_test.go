@@ -42,7 +42,7 @@ func startFromChecklist(t *testing.T, heading string) *cluster {
 	count, _ := strconv.Atoi(findInChecklist(t, heading, `Run (\d) nodes`))
 	root, archive := t.TempDir(), t.TempDir()
 	c := newCluster(t, count, "--shards", "15", "--maxmemory", checklistMemory)
-	c.pass, c.autoSplit, c.seeds = "secret", true, c.seeds[:3]
+	c.pass, c.autoSplit = "secret", true
 	putFile(t, filepath.Join(root, "password"), c.pass)
 	cert := launch(t, nil, "cert", "127.0.0.1", "--out", root)
 	if cert.exitCode(t) != 0 {

@@ -134,9 +134,9 @@ func (d *discovery) startJoinAttempts(ctx context.Context, addrs []string) *join
 				attempts.mu.Lock()
 				attempts.lastErr = err
 				attempts.mu.Unlock()
-				d.store.wake()
 			}
 			finishFirstRound()
+			d.store.wake()
 			select {
 			case <-ctx.Done():
 			case <-time.After(backoff):
@@ -147,6 +147,16 @@ func (d *discovery) startJoinAttempts(ctx context.Context, addrs []string) *join
 	return attempts
 }
 
+// hasTriedAll reports whether every address has responded or failed at least once.
+func (a *joinAttempts) hasTriedAll() bool {
+	select {
+	case <-a.firstRoundDone:
+		return true
+	default:
+		return false
+	}
+}
+
 func (a *joinAttempts) err() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -154,17 +164,21 @@ func (a *joinAttempts) err() error {
 }
 
 // discoverViaSeeds contacts the --join addresses until it finds a cluster, or until enough nodes are present and this
-// node is elected to bootstrap.
+// node is elected to bootstrap. It tries every address before that, because the nodes that respond first may be
+// founders that have lost their directories, while the others still run the cluster.
 func (d *discovery) discoverViaSeeds(ctx context.Context) (bootstrap bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	attempts := d.startJoinAttempts(ctx, d.opts.Join)
 	for {
 		changed, timeout := d.store.nextChange(), progressInterval
+		triedAll := attempts.hasTriedAll() // This comes first, so that alive includes the results of the attempts.
 		alive, hasCluster := d.net.aliveNodes()
 		switch joinErr := attempts.err(); {
 		case hasCluster:
 			return false, nil
+		case !triedAll:
+			d.progress("contacting " + strings.Join(d.opts.Join, ", "))
 		case d.opts.Expect > 0 && len(d.founders(alive)) >= d.opts.Expect && d.bootstrapCandidate() == d.opts.Name:
 			if d.runBootstrapElection(ctx) {
 				return true, nil
@@ -241,8 +255,8 @@ func (d *discovery) seedProgress(alive []string, joinErr error) string {
 			"%d to create one",
 			count, strings.Join(alive, ", "), count)
 	case len(d.opts.Founders) > 0 && len(d.founders(alive)) < d.opts.Expect:
-		return fmt.Sprintf("found %s, but a new cluster needs %d of the nodes %s", strings.Join(alive, ", "),
-			d.opts.Expect, strings.Join(d.opts.Founders, ", "))
+		return fmt.Sprintf("found %s, but a new cluster needs %d of the nodes %s (--bootstrap-from)",
+			strings.Join(alive, ", "), d.opts.Expect, strings.Join(d.opts.Founders, ", "))
 	case count < d.opts.Expect:
 		return fmt.Sprintf("found %d of %d expected nodes (%s)", count, d.opts.Expect, strings.Join(alive, ", "))
 	}

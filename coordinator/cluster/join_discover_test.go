@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
@@ -118,6 +119,35 @@ func TestOnlyFoundersBootstrap(t *testing.T) {
 		g.add(<-started)
 	}
 	g.waitOneCluster(3)
+}
+
+// gatedNetwork delays every outgoing connection until open is closed.
+type gatedNetwork struct {
+	network.Network
+	open chan struct{}
+}
+
+func (n gatedNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	<-n.open
+	return n.Network.Dial(context.WithoutCancel(ctx), address)
+}
+
+// TestFounderTriesAllSeedsFirst verifies that a node that could bootstrap a cluster at once joins an existing one
+// instead, even if that is slow to respond.
+func TestFounderTriesAllSeedsFirst(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	g := startCluster(t, 1)
+	o, open := g.joiner(), make(chan struct{})
+	o.Expect, o.Network = 1, gatedNetwork{o.Network, open}
+	founder := newNode(o)
+	started := bootInBackground(t, []*node{founder})
+	g.wait("the node to wait or start", func() bool { return founder.log.contains("contacting") || len(started) > 0 })
+	close(open)
+	g.add(<-started)
+	if founder.Topology().ClusterID != g.nodes[0].Topology().ClusterID {
+		t.Error("the node has created a second cluster")
+	}
 }
 
 // TestSecondClusterIsNoticed verifies that two clusters with one name notice each other after both have formed.
