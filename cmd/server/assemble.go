@@ -188,8 +188,8 @@ func (n *Node) assembleServices(cfg *Config) {
 	}, n.peers)
 	n.Watchdog = watchdog.New(env.Shards, cfg.Clock, n.Settings, n.log)
 	n.shutdown = lifecycle.NewShutdown(lifecycle.ShutdownParts{
-		Shards: env.Shards, Storage: n.storage, Saver: n.saver, Clients: clientControl{n}, Member: n.handoffMember,
-		Notices: cfg.Notify,
+		Shards: env.Shards, Storage: n.storage, Saver: n.saver, Backups: n.Archiver, Clients: clientControl{n},
+		Member: n.handoffMember, Notices: cfg.Notify,
 	})
 }
 

@@ -141,6 +141,20 @@ func TestPointsFollowTheNode(t *testing.T) {
 	}
 }
 
+// TestShutdownArchivesEvents verifies that a flush is listed even if its node is stopped immediately afterwards.
+func TestShutdownArchivesEvents(t *testing.T) {
+	f := start(t)
+	f.awaitKey("before")
+	f.eventually("an announced point", func() bool { return !f.node.Archiver.RestorePoint().IsZero() })
+	f.Expect("CONFIG SET backup-interval 2s", "+OK")
+	f.Expect("FLUSHALL", "+OK")
+	f.node.Shutdown(false)
+	<-f.node.Done()
+	if flushes := f.events(archive.FlushEvent); len(flushes) != 1 {
+		t.Errorf("the archive has the flushes %q", flushes)
+	}
+}
+
 // TestHungStore verifies that a store that does not respond costs neither availability nor unlimited memory.
 func TestHungStore(t *testing.T) {
 	f := start(t)

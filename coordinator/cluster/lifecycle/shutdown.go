@@ -24,6 +24,7 @@ type Shutdown struct {
 	shards  *shardtable.Table
 	storage *Storage
 	saver   Saver
+	backups Backups
 	clients Clients
 	member  func() *Member
 	notices notice.Printer
@@ -62,6 +63,12 @@ type Saver interface {
 	SealAndSave(ctx context.Context) error
 }
 
+// Backups is the node's part in continuous backup.
+type Backups interface {
+	// ArchiveEvents waits for a limited time until the archive lists the flushes of this node's clients.
+	ArchiveEvents(ctx context.Context) error
+}
+
 // Clients controls the node's client connections.
 type Clients interface {
 	// Drain closes the clients' connections once their replies have been sent. Resume reverses it.
@@ -85,6 +92,7 @@ type ShutdownParts struct {
 	Shards  *shardtable.Table
 	Storage *Storage
 	Saver   Saver
+	Backups Backups
 	Clients Clients
 	// Member returns nil unless the node has joined a cluster. A node can be shut down while it is still joining.
 	Member  func() *Member
@@ -94,9 +102,8 @@ type ShutdownParts struct {
 // NewShutdown returns the Shutdown of a node.
 func NewShutdown(n ShutdownParts) *Shutdown {
 	return &Shutdown{
-		shards: n.Shards, storage: n.Storage, saver: n.Saver, clients: n.Clients, member: n.Member,
-		notices: n.Notices,
-		done:    make(chan struct{}),
+		shards: n.Shards, storage: n.Storage, saver: n.Saver, backups: n.Backups, clients: n.Clients,
+		member: n.Member, notices: n.Notices, done: make(chan struct{}),
 	}
 }
 
@@ -286,6 +293,9 @@ func (s *Shutdown) stopLocked() {
 // cancelled.
 func (s *Shutdown) run(ctx context.Context, h *handoff, m *Member) {
 	defer close(h.done)
+	if err := s.backups.ArchiveEvents(ctx); err != nil {
+		s.notices.Printf("`troupe backup list` may lack this node's last flush (%v). See the audit log.", err)
+	}
 	result, shards, err := s.handOffOrSave(ctx, h, m)
 	if !s.finish(ctx, h, result, shards, err) {
 		return // The shutdown was not cancelled, so the node is stopping.

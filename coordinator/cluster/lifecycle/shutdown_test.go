@@ -39,6 +39,10 @@ func (*fakeClients) Disconnect() {}
 func (c *fakeClients) Drain()    {}
 func (c *fakeClients) Resume()   { c.resumed.Store(true) }
 
+type noBackups struct{}
+
+func (noBackups) ArchiveEvents(context.Context) error { return nil }
+
 // newShutdown returns the Shutdown of a node that has no cluster and no log on disk.
 func newShutdown(t *testing.T, saver Saver) (*Shutdown, *fakeClients) {
 	t.Helper()
@@ -49,7 +53,9 @@ func newShutdown(t *testing.T, saver Saver) (*Shutdown, *fakeClients) {
 	clients := &fakeClients{}
 	notJoined := func() *Member { return nil }
 	shards := shardtable.New(shardtable.Options{})
-	node := ShutdownParts{Shards: shards, Storage: storage, Saver: saver, Clients: clients, Member: notJoined}
+	node := ShutdownParts{
+		Shards: shards, Storage: storage, Saver: saver, Backups: noBackups{}, Clients: clients, Member: notJoined,
+	}
 	return NewShutdown(node), clients
 }
 

@@ -1,9 +1,9 @@
 package archiver
 
 import (
+	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/troupedb/troupe/gateway/backup/archiver/rounds"
 	"github.com/troupedb/troupe/shard/storage/archive"
@@ -17,17 +17,22 @@ func (s *Service) AddEvent(e archive.Event) {
 	}
 }
 
-const (
-	// maxEventDelay is the longest backup-interval with which an event waits for a regular round.
-	maxEventDelay = 2 * time.Second
-	// eventDemand is the ID of the requests of hurryEvents. The IDs that callers wait for are odd.
-	eventDemand = 2
-)
+// ArchiveEvents waits up to demandTimeout until a manifest has the node's events. A node calls it before it stops. It
+// returns immediately if there are none.
+func (s *Service) ArchiveEvents(ctx context.Context) error {
+	if !s.responder.events.pending() {
+		return nil
+	}
+	return s.TakePoint(ctx)
+}
 
-// hurryEvents asks for a round if events would wait long for one, because an operator looks for them at once.
+// eventDemand is the ID of the requests of hurryEvents. The IDs that callers wait for are odd.
+const eventDemand = 2
+
+// hurryEvents asks for a round if events are waiting, because a crash would lose them, and because an operator looks
+// for them at once.
 func (s *Service) hurryEvents(cluster Cluster) {
-	if s.settings.Load().Interval > maxEventDelay && s.responder.events.pending() &&
-		s.Status().Condition == rounds.Running {
+	if s.responder.events.pending() && s.Status().Condition == rounds.Running {
 		s.spawn(func() { s.hurryLeader(s.ctx, cluster, eventDemand) })
 	}
 }
