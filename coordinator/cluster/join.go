@@ -282,8 +282,8 @@ func (j *joiner) joinProgress(err error) string {
 	if progress == "" {
 		progress = "trying to join the cluster: " + err.Error()
 		if errors.Is(err, catalog.ErrNoLeader) {
-			progress += ". Start the missing nodes. Only if they are permanently lost, run `troupe cluster recover " +
-				j.net.otherMemberFlags() + "`"
+			progress += ". Start the missing nodes, and check that every node's --dir is mounted. Only if they are " +
+				"permanently lost, run `troupe cluster recover " + j.net.otherMemberFlags() + "`"
 		}
 	}
 	if names, _ := j.net.aliveNodes(); len(names) < 2 && j.discovery.attempts != nil {

@@ -1,9 +1,10 @@
 package health
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/node/control"
-	"slices"
 )
 
 // checkEphemeralNodes reports the data nodes that keep nothing on disk, if other data nodes do. It leaves out a node
@@ -29,5 +30,6 @@ func startAdvice(st *control.ClusterStatus) string {
 		return "Start them, or repair the network. A node without --dir cannot vote after a restart, so it counts " +
 			"as permanently lost once it has stopped."
 	}
-	return "Start them, or repair the network."
+	return "Start them, or repair the network. A node that runs with an empty --dir counts as missing, so check " +
+		"that their volumes are mounted."
 }

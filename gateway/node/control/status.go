@@ -402,7 +402,8 @@ func (st *ClusterStatus) TotalKeys() (keys int64) {
 // has shards or a vote keeps its data on disk.
 func (st *ClusterStatus) StopWarning() string {
 	var names []string
-	advice := "To keep the keys, send SIGTERM to all nodes instead. The last one saves them if it has save points."
+	advice := "To keep the keys, send SIGTERM to all nodes instead. The last one saves them, unless the setting " +
+		"`save` is empty. In that case, export them first with `troupe backup FILE`."
 	for i := range st.Nodes {
 		switch n := &st.Nodes[i]; {
 		case n.Witness:

@@ -21,6 +21,9 @@ const recoverTimeout = 30 * time.Second
 const splitBrainWarning = "Make sure that the missing nodes are really stopped. If they are only unreachable from " +
 	"here, you will end up with two clusters that both accept writes (split brain)."
 
+const volumeWarning = "A node that runs with an empty --dir also counts as missing. If its volume is only " +
+	"unmounted, mount it and restart the node instead."
+
 const staleWarning = "The surviving nodes may be stale. If a majority of the voters continued without " +
 	"them, every shard loses the writes since then. Afterwards, add the missing keys from the last point " +
 	"before the recovery with `troupe restore URL --at TIME --merge`."
@@ -84,7 +87,8 @@ func recoveryPrompt(st *control.ClusterStatus) (string, error) {
 	if len(m.Nodes) > 0 {
 		lines = append(lines, fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.",
 			strings.Join(m.Nodes, ", "), cli.Plural(m.Shards, "shard"), cli.FormatKeys(m.Keys)),
-			"Recovering without them permanently loses these keys, even if the nodes come back.", splitBrainWarning)
+			"Recovering without them permanently loses these keys, even if the nodes come back.",
+			volumeWarning, splitBrainWarning)
 	}
 	if len(m.WithoutCatalog) > 0 && !st.LacksCatalog() {
 		lines = append(lines, "Nodes without a catalog: "+strings.Join(m.WithoutCatalog, ", ")+

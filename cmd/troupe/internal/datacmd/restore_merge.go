@@ -37,6 +37,9 @@ const (
 // verifyProgressKeys is the number of keys that are verified between two progress lines.
 const verifyProgressKeys = 100_000
 
+// maxKeptNames limits the existing keys that the summary of a merge names.
+const maxKeptNames = 10
+
 var errClusterFull = errors.New("the cluster has reached maxmemory")
 
 // mergeRun holds the state of a merge or of a dry run.
@@ -58,6 +61,8 @@ type mergeRun struct {
 
 	total, written, kept, deleted, libraries, deletedLibraries int64
 	evictedBefore                                              int64 // see evictedKeys
+
+	keptNames []string // the first keys that already existed, formatted for the summary
 }
 
 // verifyFile reads an RDB file once. It must precede apply and preview.
@@ -235,7 +240,7 @@ func (m *mergeRun) flush() error {
 		case v.Kind != client.Error:
 			m.written++
 		case strings.HasPrefix(string(v.Text), "BUSYKEY "):
-			m.kept++
+			m.recordKept(key)
 		case strings.HasPrefix(string(v.Text), "OOM "):
 			refused = append(refused, key)
 		default:
@@ -264,9 +269,17 @@ func (m *mergeRun) keepExisting(refused []string) error {
 		if m.overwrites() || !exists[i] {
 			return fmt.Errorf("cannot restore the key %s: %w", client.Quote([]byte(key)), errClusterFull)
 		}
-		m.kept++
+		m.recordKept(key)
 	}
 	return nil
+}
+
+// recordKept counts a key of the selected database that the merge has not changed, because it already existed.
+func (m *mergeRun) recordKept(key string) {
+	m.kept++
+	if len(m.keptNames) < maxKeptNames {
+		m.keptNames = append(m.keptNames, fmt.Sprintf("%s in database %d", client.Quote([]byte(key)), m.db))
+	}
 }
 
 // exist reports for each key whether the selected database has it.
@@ -338,8 +351,14 @@ func (m *mergeRun) printSummary() {
 			"include keys that it had before.", cli.FormatKeys(evicted))
 	}
 	m.printf("%s in %.1f s. %s", text, time.Since(m.began).Seconds(), deleted)
-	if m.kept > 0 {
-		m.printf("%s already existed. Existing keys were not changed. To replace them with the values in the backup, "+
-			"run the command again with --overwrite.", cli.FormatKeys(m.kept))
+	if m.kept == 0 {
+		return
 	}
+	names := strings.Join(m.keptNames, ", ")
+	if m.kept > maxKeptNames {
+		names += " and others"
+	}
+	m.printf("%s already existed: %s. Existing keys were not changed, so they can lack data that the backup has. "+
+		"Running the command again with --overwrite replaces them, which discards their newer writes.",
+		cli.FormatKeys(m.kept), names)
 }
