@@ -149,7 +149,8 @@ func fencedFinding(b *stats.Backup) *Finding {
 	default:
 		f.Detail += " If this cluster replaces the owner, first get any missing data with `troupe restore " +
 			suggest.Quote(b.URL) + " --at " + o.Point.Format(time.RFC3339Nano) + " --merge`, and then resume " +
-			"backups with " + takeOver + "."
+			"backups with " + takeOver + ". If this cluster started empty, add --users and --settings to the " +
+			"restore, because applications may otherwise be unable to log in."
 	}
 	f.Detail += " Otherwise, as in a drill, clear this cluster's backup-url, give it a location of its own, or make " +
 		"the cluster a standby."

@@ -115,7 +115,8 @@ func checkNodeCount(c *Cluster) *Finding {
 		f.Detail += "No shard can have a replica, so if the remaining node fails, all keys become unavailable or " +
 			"are lost."
 	} else {
-		f.Detail += fmt.Sprintf("Each shard is stored on at most %d nodes.", staying)
+		f.Detail += fmt.Sprintf("Each shard is stored on at most %d nodes. If you lower the factor, keep "+
+			"min-replicas-to-write below %d, or stopping a node will interrupt writes.", staying, staying-1)
 		f.withAction("Lower the replication factor", "CONFIG SET replication-factor "+strconv.Itoa(staying))
 	}
 	f.Detail += " Add " + Plural(strconv.Itoa(st.ReplicationFactor-staying), "node")
