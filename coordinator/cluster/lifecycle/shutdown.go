@@ -294,7 +294,7 @@ func (s *Shutdown) stopLocked() {
 func (s *Shutdown) run(ctx context.Context, h *handoff, m *Member) {
 	defer close(h.done)
 	if err := s.backups.ArchiveEvents(ctx); err != nil {
-		s.notices.Printf("`troupe backup list` may lack this node's last flush (%v). See the audit log.", err)
+		s.notices.Printf("The backup archive may not list this node's last flush (%v). See the audit log.", err)
 	}
 	result, shards, err := s.handOffOrSave(ctx, h, m)
 	if !s.finish(ctx, h, result, shards, err) {
