@@ -80,6 +80,18 @@ func TestDeletedFiltersCountUntilCommit(t *testing.T) {
 	}
 }
 
+// TestEachVectorIsOneRecord checks the exact count on a single node, because the golden case must allow for a replica.
+func TestEachVectorIsOneRecord(t *testing.T) {
+	conn := redistest.Dial(t, target.Start(t, target.Options{Args: moduleArgs}).Addr)
+	const create = "FT.CREATE i ON JSON SCHEMA $[*] AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
+	conn.Raw(strings.Fields(create)...)
+	conn.Raw("JSON.SET", "a", "$", "[[1],[2]]")
+	conn.Raw("FT.SEARCH", "i", "*", "NOCONTENT") // A search waits until the document has been indexed.
+	if got := string(conn.Raw("FT.INFO", "i")); !strings.Contains(got, "+num_records\r\n:2\r\n") {
+		t.Errorf("got %q, want num_records 2", got)
+	}
+}
+
 // TestJSONMSetIsRolledBack sets values that exceed the limit of a document only together.
 func TestJSONMSetIsRolledBack(t *testing.T) {
 	nodes, _ := startNodes(t, make([]string, 2), append([]string{"--proto-max-bulk-len", "1mb"}, moduleArgs...)...)

@@ -87,7 +87,8 @@ func TestMergeOfSomeSlots(t *testing.T) {
 	file := saveSnapshot(t, source)
 
 	port, c := startWithKeys(t, "SET {b}kept new", "SET other new")
-	expectText(t, `1 key already existed: "`, "restore", file, "--slots", "3000-4000,7365", "--port", port)
+	expectText(t, `1 key already existed: "{b}kept" in database 0.`,
+		"restore", file, "--slots", "3000-4000,7365", "--port", port)
 	c.Expect("MGET a b {b}kept c other", `[nil "old" "new" "old" "new"]`)
 	c.Expect("PEXPIRETIME b", ":9000000000001")
 	c.Expect("HPEXPIRETIME {b}hash FIELDS 1 f", "[:9000000000000]")

@@ -132,8 +132,8 @@ func (n gatedNetwork) Dial(ctx context.Context, address string) (net.Conn, error
 	return n.Network.Dial(context.WithoutCancel(ctx), address)
 }
 
-// TestFounderTriesAllSeedsFirst verifies that a node that could bootstrap a cluster at once joins an existing one
-// instead, even if that is slow to respond.
+// TestFounderTriesAllSeedsFirst verifies that a founder waits for a slow seed and joins the seed's cluster, instead of
+// bootstrapping a second cluster.
 func TestFounderTriesAllSeedsFirst(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()

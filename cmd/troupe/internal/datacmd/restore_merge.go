@@ -37,7 +37,7 @@ const (
 // verifyProgressKeys is the number of keys that are verified between two progress lines.
 const verifyProgressKeys = 100_000
 
-// maxKeptNames limits the existing keys that the summary of a merge names.
+// maxKeptNames is the maximum number of skipped keys that are listed in the summary of a merge.
 const maxKeptNames = 10
 
 var errClusterFull = errors.New("the cluster has reached maxmemory")
