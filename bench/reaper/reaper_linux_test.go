@@ -47,7 +47,7 @@ func TestChild(t *testing.T) {
 		t.Skip("runs only as a child of another test")
 	}
 	reaper.Start()
-	cmd := exec.Command("sh", "-c", `trap "" HUP; sleep 600 & kill -STOP $! && echo started`)
+	cmd := exec.Command("/bin/sh", "-c", `trap "" HUP; /bin/sleep 600 & kill -STOP $! && echo started`)
 	cmd.Stdout, cmd.SysProcAttr = os.Stdout, &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)

@@ -25,7 +25,7 @@ func TestLowOpenFileLimit(t *testing.T) {
 	}
 	port, clients := strconv.Itoa(ports[0]), 260
 	var out syncBuffer
-	node := exec.Command("sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, os.Args[0], "--isolated", "--port", port)
+	node := exec.Command("/bin/sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, os.Args[0], "--isolated", "--port", port)
 	node.Env = append(os.Environ(), runAsTroupeEnv+"=1")
 	node.Stdout, node.Stderr = &out, &out
 	if err := node.Start(); err != nil {
@@ -73,7 +73,7 @@ func TestConsoleFloodDoesNotExhaustFiles(t *testing.T) {
 	}
 	port, console := strconv.Itoa(ports[0]), strconv.Itoa(ports[1])
 	var out syncBuffer
-	node := exec.Command("sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, os.Args[0],
+	node := exec.Command("/bin/sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, os.Args[0],
 		"--isolated", "--port", port, "--console-port", console, "--maxclients", "20")
 	node.Env, node.Dir = append(os.Environ(), runAsTroupeEnv+"=1"), t.TempDir()
 	node.Stdout, node.Stderr = &out, &out

@@ -37,7 +37,7 @@ func runAsUser(t *testing.T, line string) (string, error) {
 	t.Helper()
 	stdin := strings.NewReader(suggestPassword + "\n")
 	if regexp.MustCompile(`^(redis-cli|kill|printf) `).MatchString(line) {
-		shell := exec.CommandContext(t.Context(), "sh", "-c", line)
+		shell := exec.CommandContext(t.Context(), "/bin/sh", "-c", line)
 		shell.Stdin = stdin
 		out, err := shell.CombinedOutput()
 		return string(out), err

@@ -34,11 +34,11 @@ func runApp(t *testing.T, script string) error {
 
 func TestAppProtocol(t *testing.T) {
 	for script, want := range map[string]string{
-		"echo ready; cat":         "<nil>",
-		"echo ready; cat; echo 7": `job "7" was delivered twice`,
-		"echo ready; cat; exit 3": "exit status 3",
-		`echo "$@"; cat`:          `printed "host:1 {queue} 2"`,
-		"true":                    "exited before the end of its input",
+		"echo ready; /bin/cat":         "<nil>",
+		"echo ready; /bin/cat; echo 7": `job "7" was delivered twice`,
+		"echo ready; /bin/cat; exit 3": "exit status 3",
+		`echo "$@"; /bin/cat`:          `printed "host:1 {queue} 2"`,
+		"true":                         "exited before the end of its input",
 	} {
 		if err := runApp(t, script); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got the error %v, want %s", script, err, want)
