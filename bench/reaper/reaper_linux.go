@@ -8,8 +8,10 @@ import (
 )
 
 // script is the reaper. Its standard input is the pipe, and its argument is the pipe's inode number. It repeats the
-// search because a process can fork just before it is killed.
+// search because a process can fork just before it is killed. It adds the system's directories to the path, because
+// the tests must also run with only Go on the path.
 const script = `
+PATH=$PATH:/usr/bin:/bin
 read -r _
 exec </dev/null
 while pids=$(find /proc/[0-9]*/fd -lname "pipe:?$1]" | cut -d/ -f3) && [ -n "$pids" ]; do

@@ -25,7 +25,7 @@ func TestDescendantsEndWithTheTestBinary(t *testing.T) {
 			}
 			defer r.Close()
 			child := exec.Command(os.Args[0], "-test.run=^TestChild$")
-			child.Env, child.Stdout = append(os.Environ(), endEnv+"="+end), w
+			child.Env, child.Stdout = append(os.Environ(), endEnv+"="+end, "PATH="+t.TempDir()), w
 			if err := child.Run(); (err == nil) != (end == "return") {
 				t.Errorf("the child ended with %v", err)
 			}
