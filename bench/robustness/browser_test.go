@@ -66,8 +66,8 @@ func (page *tab) awaitText(selector, text string) time.Duration {
 	page.t.Helper()
 	start, got := time.Now(), ""
 	for time.Since(start) < waitTimeout {
-		if got = page.eval(`[...document.querySelectorAll("` + selector +
-			`")].map(e => e.innerText).join("\n")`); strings.Contains(got, text) {
+		got = page.eval(fmt.Sprintf(`[...document.querySelectorAll(%q)].map(e => e.innerText).join("\n")`, selector))
+		if strings.Contains(got, text) {
 			return time.Since(start)
 		}
 		time.Sleep(20 * time.Millisecond)
@@ -81,8 +81,8 @@ func (page *tab) awaitText(selector, text string) time.Duration {
 func (page *tab) click(selector, text string) {
 	page.t.Helper()
 	page.awaitText(selector, text)
-	page.eval(`[...document.querySelectorAll("` + selector + `")].find(e => e.innerText.includes("` + text +
-		`")).click()`)
+	page.eval(fmt.Sprintf(`[...document.querySelectorAll(%q)].find(e => e.innerText.includes(%q)).click()`,
+		selector, text))
 }
 
 // typeCommand enters a command in the console's command line.
