@@ -17,7 +17,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -70,17 +69,14 @@ func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ..
 	f := &fixture{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime,
 		served: make(chan string, 64), background: &sync.Mutex{}}
 	t.Cleanup(func() {
-		var keyspaces []*keyspace.Keyspace
+		// A keyspace is detached before it is freed, because Stop does not wait for the shards' actors.
 		for _, h := range node.Shards.All() {
 			h.TestingCall(func(e *engine.Engine) {
-				e.KS.DetachIndexes() // Only the shard may do this, and its actor may still run during Close.
-				keyspaces = append(keyspaces, e.KS)
+				e.Close()
+				e.DetachKeyspace().Close()
 			})
 		}
 		node.Stop()
-		for _, ks := range keyspaces {
-			ks.Close()
-		}
 	})
 	return f
 }
