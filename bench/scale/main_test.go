@@ -116,7 +116,7 @@ func TestMeasuresOperations(t *testing.T) {
 }
 
 func TestRunKillsItsNodesWhenInterrupted(t *testing.T) {
-	binary, pids := recordingBinary(t, "sleep 600")
+	binary, pids := recordingBinary(t, "/bin/sleep 600")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	go func() {
 		defer cancel()
